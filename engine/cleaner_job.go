@@ -16,7 +16,7 @@ func (c *logCleaner) clean(w *compact.Compactor, t logToClean) error {
 	l, cfg, settings, now := t.log, t.log.Config(), c.config(), c.m.nowMs()
 	job := compact.Job{
 		Segments:   slices.DeleteFunc(slices.Clone(l.segmentList()), func(s *segment.Segment) bool { return s.Base >= t.upTo }),
-		FirstDirty: t.firstDirty, UpTo: t.upTo, NowMs: now, SkewMs: max(0, now-c.m.reachedMs()),
+		FirstDirty: t.firstDirty, UpTo: t.upTo, EndsLog: l.lastStable.Load() <= t.upTo, NowMs: now, SkewMs: max(0, now-c.m.reachedMs()),
 		SegmentBytes: cfg.SegmentBytes, SegmentIndexBytes: cfg.SegmentIndexBytes, IndexIntervalBytes: cfg.IndexIntervalBytes,
 		DeleteRetentionMs: cfg.DeleteRetentionMs,
 		MapBytes:          settings.mapBytes(), LoadFactor: settings.LoadFactor, BufferBytes: settings.bufferBytes(),

@@ -26,7 +26,8 @@ func TestSteppedManagerStartsNoCleanerThread(t *testing.T) {
 	}
 }
 
-// Without further records, max.compaction.lag.ms erases a value, and later its key. Then the cleaner leaves the log alone.
+// Without further records, max.compaction.lag.ms erases a value, and later its key. Then the cleaner leaves the log alone. The last
+// tombstone stays until a record follows, so that the log does not end in an empty batch.
 func TestMaxLagErasesFromAnIdleLog(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		mem, now, cfg := vfs.NewMem(), newManualClock(), compactedConfig()
@@ -35,7 +36,7 @@ func TestMaxLagErasesFromAnIdleLog(t *testing.T) {
 		m := openManager(t, Config{FS: mem, Clock: now, Stepped: true})
 		l := create(t, m, testTP, cfg)
 		appendKeyed(t, l, keyedBatch{records: []kv{{key: "name", value: "secret"}, {key: "other", value: "kept"}}})
-		appendKeyed(t, l, keyedBatch{records: []kv{{key: "name", tombstone: true}}})
+		appendKeyed(t, l, keyedBatch{records: []kv{{key: "name", tombstone: true}, {key: "last", tombstone: true}}})
 		settle(t, l)
 		expect := func(hours int, gone, kept string) {
 			t.Helper()
@@ -53,10 +54,13 @@ func TestMaxLagErasesFromAnIdleLog(t *testing.T) {
 			}
 		}
 		expect(2, "secret", "name")
-		expect(100, "name", "kept")
+		expect(100, "name", "last")
 		if n := m.CleanerStats().Cleanings; n != 2 {
 			t.Errorf("restarts %v: %d compactions", restarts, n)
 		}
+		appendKeyed(t, l, one("next", "value"))
+		settle(t, l)
+		expect(2, "last", "kept")
 		must(t, m.Close())
 	}
 }

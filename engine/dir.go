@@ -56,6 +56,7 @@ type logDir struct {
 	checkpointMs atomic.Int64 // the time of that
 	// queueCheckpoint coalesces, because a fast disk can take CheckpointBytes in less time than a checkpoint takes.
 	queueCheckpoint  func()
+	queueLogStarts   func()
 	queueLeaderNotes func()
 	retryLeaderNotes func()
 	renewJournal     func() // see journalRenewal
@@ -85,6 +86,7 @@ func newLogDir(m *LogManager, path string) *logDir {
 	d.checkpoints = ondisk.NewCheckpoints(m.fs, path)
 	d.upkeep, d.deletions = background.NewJanitor(d.Runner, d.Clock), background.NewJanitor(d.Runner, d.Clock)
 	d.queueCheckpoint = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })
+	d.queueLogStarts = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.writeRaisedStarts()) })
 	d.queueLeaderNotes = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.writeLeaderNotes()) })
 	d.retryLeaderNotes = d.upkeep.Coalesce(leaderNotesRetry, d.queueLeaderNotes)
 	d.renewJournal = d.journalRenewal()

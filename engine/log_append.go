@@ -346,22 +346,23 @@ func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class 
 // checkProducers checks the producer epochs, sequences and transaction state of the batches. If a
 // client batch is a duplicate, it returns the original's offsets.
 func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producer.Batch, found bool, err error) {
+	producers := l.withoutForeign(l.producers)
 	for _, batch := range b.all() {
 		switch {
 		case !batch.HasProducerID():
 		case batch.IsControl():
-			if err = l.producers.CheckMarker(batch); err == nil {
-				err = l.producers.CheckMarkerEpoch(batch, o.MarkerVersion)
+			if err = producers.CheckMarker(batch); err == nil {
+				err = producers.CheckMarkerEpoch(batch, o.MarkerVersion)
 			}
 		case o.Origin == OriginClient:
-			if dup, found = l.producers.Duplicate(batch); found {
+			if dup, found = producers.Duplicate(batch); found {
 				return dup, true, nil
 			}
-			if err = l.producers.Check(batch, o.ProduceVersion); err == nil && o.CheckTxn {
-				err = l.producers.CheckBegin(batch, o.TxnGuard)
+			if err = producers.Check(batch, o.ProduceVersion); err == nil && o.CheckTxn {
+				err = producers.CheckBegin(batch, o.TxnGuard)
 			}
 		default:
-			err = l.producers.CheckEpoch(batch)
+			err = producers.CheckEpoch(batch)
 		}
 		if err != nil {
 			return dup, false, err

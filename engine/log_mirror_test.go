@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"errors"
 	"testing"
 
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -28,5 +30,59 @@ func TestSkipsAndProducerReset(t *testing.T) {
 			}
 		}
 		must(t, m.Close())
+	}
+}
+
+// Local producers have the ids of the source's: 1 is idempotent, 2 has ended its transaction, and that of 3 is aborted after the cut.
+// At any step, the log may be reopened, and loaded before it knows the cut.
+func TestForeignProducersAreForgotten(t *testing.T) {
+	const cut = 5
+	var l *Log
+	produce := func(b batchSpec, duplicate bool) func() {
+		return func() {
+			if b.records = 1; appendBatch(t, l, b).Duplicate != duplicate {
+				t.Errorf("%+v: duplicate is not %t", b, duplicate)
+			}
+		}
+	}
+	mark := func(pid int64, epoch int16, coordinatorEpoch int32) func() {
+		return func() { appendMarker(t, l, markerBatch(t, pid, epoch, false, coordinatorEpoch)) }
+	}
+	steps := []func(){
+		produce(batchSpec{pid: 1}, false), produce(batchSpec{pid: 1, seq: 1}, false),
+		produce(batchSpec{pid: 2, epoch: 8, txn: true}, false), mark(2, 9, 9), produce(batchSpec{pid: 3, epoch: 8, txn: true}, false),
+		mark(3, 9, 9),
+		produce(batchSpec{pid: 1}, false), produce(batchSpec{pid: 1}, true), produce(batchSpec{pid: 1, seq: 1}, false),
+		produce(batchSpec{pid: 2, txn: true}, false), mark(2, 1, 0), produce(batchSpec{pid: 3}, false),
+		func() {
+			_, err := l.AppendAsLeader(batchSpec{records: 1, pid: 2, seq: 1, txn: true}.build(t), AppendOptions{LeaderEpoch: 1})
+			if !errors.Is(err, producer.ErrInvalidProducerEpoch) {
+				t.Errorf("a local producer is not fenced: %v", err)
+			}
+		},
+	}
+	for reopenAt := range steps {
+		for _, clean := range []bool{false, true} {
+			mem := vfs.NewMem()
+			m := openManager(t, Config{FS: mem})
+			l = create(t, m, testTP, testLogConfig())
+			for i, step := range steps {
+				if i == reopenAt {
+					waitDurable(t, l, l.LogEndOffset())
+					disk := mem.Crash(uint64(i))
+					if must(t, m.Close()); clean {
+						disk = mem
+					}
+					m = openManager(t, Config{FS: disk})
+					l = create(t, m, testTP, testLogConfig())
+					must(t, l.Load())
+				}
+				if i >= cut {
+					l.SetForeignEnd(cut)
+				}
+				step()
+			}
+			must(t, m.Close())
+		}
 	}
 }

@@ -13,6 +13,18 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
+// SetForeignEnd says that the producer ids below offset may be another cluster's. A producer that has such an id here is a new one.
+// It is not stored, and does not load the log.
+func (l *Log) SetForeignEnd(offset int64) { l.ensureTier().foreignEnd.Store(offset) }
+
+// withoutForeign applies SetForeignEnd to a state of this log, before that judges an append or becomes a snapshot.
+func (l *Log) withoutForeign(p *producer.State) *producer.State {
+	if t := l.tier.Load(); t != nil {
+		p.ForgetBelow(t.foreignEnd.Load())
+	}
+	return p
+}
+
 // lastOfProducers lists the last batch of every producer the log knows.
 func (l *Log) lastOfProducers() map[int64]producer.LastBatch {
 	l.appendMu.LockBriefly()
@@ -27,7 +39,7 @@ func (l *Log) Producers() []producer.Info {
 	}
 	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
-	return l.producers.All()
+	return l.withoutForeign(l.producers).All()
 }
 
 // OpenTxns lists the producers with an open transaction, sorted by id. It is very cheap if there are
@@ -188,7 +200,7 @@ const keptSnapshots = 2
 func (l *Log) snapshot() error {
 	fsys, at := l.m.fs, l.producers.End
 	path := l.snapshotPath(at)
-	if err := vfs.WriteFile(fsys, path, l.producers.EncodeSnapshot()); err != nil {
+	if err := vfs.WriteFile(fsys, path, l.withoutForeign(l.producers).EncodeSnapshot()); err != nil {
 		return err
 	}
 	l.producers.SnapshotAt, l.unsnapshotted = at, 0

@@ -49,6 +49,8 @@ type tierState struct {
 	pins     []*Pinned // guarded by viewMu
 	// sourceStart is the offset given to SetSourceStart.
 	sourceStart atomic.Int64
+	// foreignEnd is the offset given to SetForeignEnd.
+	foreignEnd atomic.Int64
 }
 
 // ensureTier returns the log's tierState, creating it if needed.
@@ -140,7 +142,7 @@ func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) 
 		if err := replayProducers(p, l.segments[:n], part.End); err != nil {
 			return nil, err
 		}
-		part.Producers, _ = producer.SplitSnapshot(p.EncodeSnapshot())
+		part.Producers, _ = producer.SplitSnapshot(l.withoutForeign(p).EncodeSnapshot())
 	}
 	return part, nil
 }

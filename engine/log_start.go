@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"kserver/internal/planted"
 )
@@ -77,8 +78,8 @@ func (l *Log) raiseStart(offset int64) error {
 }
 
 // FollowLogStart raises a follower's log start offset to the leader's, capped at the high watermark.
-// It does not wait for the disk: if a crash loses the change, the follower raises the offset again. It
-// does nothing if the log is not loaded.
+// It does not wait for the disk: if a crash loses the change, the follower raises the offset again. A mirror
+// may have lost its source by then, so it stores the offset in the background. It does nothing if the log is not loaded.
 //
 // Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
 func (w Writer) FollowLogStart(offset int64) error {
@@ -90,8 +91,18 @@ func (w Writer) FollowLogStart(offset int64) error {
 		offset = min(offset, l.highWatermark.Load())
 		return l.raiseStart(offset)
 	})
-	if err == nil {
-		l.logStartMoved(offset)
+	if err != nil {
+		return err
 	}
-	return err
+	if l.logStartMoved(offset); l.cfg.Load().Mirror {
+		l.dir().queueLogStarts()
+	}
+	return nil
+}
+
+// writeRaisedStarts makes the log start offsets durable that are ahead of the checkpoint.
+func (d *logDir) writeRaisedStarts() error {
+	return d.writeLogStarts(slices.DeleteFunc(d.logs(), func(l *Log) bool {
+		return !l.isLoaded() || l.orderedStart() <= d.checkpoints.Get(l.tp).LogStart
+	})...)
 }

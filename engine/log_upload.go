@@ -137,12 +137,12 @@ func (l *Log) snapshotAt(segments []*segment.Segment, end int64) ([]byte, error)
 	p, replay, truncations := l.producersBefore(end), l.hadProducers(), l.cleanAborts.Load()
 	l.appendMu.Unlock()
 	if !replay || p.End >= end {
-		return p.EncodeSnapshot(), nil
+		return l.withoutForeign(p).EncodeSnapshot(), nil
 	}
 	if err := replayProducers(p, segments, end); err != nil {
 		return nil, err
 	}
-	snapshot := p.EncodeSnapshot()
+	snapshot := l.withoutForeign(p).EncodeSnapshot()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	// Keep the result, or the replay for each later segment would begin at the same offset.

@@ -33,7 +33,7 @@ type cursor struct {
 	wasShort bool
 	// start and end are the offsets of the source.
 	start, end int64
-	// first is the offset at which this cursor has begun a new copy, or 0. Its batch may have earlier records.
+	// first is the offset at which this cursor has begun a new copy or ended a skip, or 0. Its batch may have earlier records.
 	first     int64
 	compacted bool
 	// sparse means that gaps are accepted without compaction. doubted is the offset after the last that was missing once.
@@ -216,6 +216,7 @@ func (c *cursor) skipTo(g *replica.AppendGroup, offset int64) error {
 	if err := c.log.FollowStart(own); err != nil {
 		return err
 	}
+	c.first = c.next // even a protected mirror must start after the reset, which clients cannot all read
 	return c.append(g, recordbatch.NewProducerReset(offset-1), offset)
 }
 

@@ -28,7 +28,8 @@
 //
 // A planned promotion proves that nothing would be lost, and takes the first step (promote.go). A failover just takes it. The
 // coordinator takes each further step when all leaders report their logs as settled (supervise.go). Sealing aborts the open
-// transactions and appends a producer reset, because a local producer may have the id of one of the source's.
+// transactions, and takes no other offset. Every replica then forgets the producers below the cut, because a local producer may
+// have the id of one of them (engine.Log.SetForeignEnd).
 //
 // Batches get the local leader epoch, which is outside their checksum. Local epochs begin far above the source's, so
 // a lower one in a client's request is known to be the source's (replica.Mirrored).

@@ -362,6 +362,9 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	if int(index) < len(s.RestoredEnds) {
 		l.RestoreTo = s.RestoredEnds[index]
 	}
+	if end := l.foreignEnd(); end > 0 {
+		p.log.SetForeignEnd(end)
+	}
 	if l.IsLeader {
 		m.setRestore(&l, p, s)
 	} else if s.Log.Compact && s.Image != nil {

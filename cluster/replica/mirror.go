@@ -33,6 +33,15 @@ func (s *Settings) mirrored(index int32) Mirrored {
 	return Mirrored{}
 }
 
+// foreignEnd returns the offset below which a local producer may have the id of another cluster's. The bucket does not say
+// whether a topic has been a mirror, so that includes all restored records.
+func (l *Leadership) foreignEnd() int64 {
+	if l.Mirror.Cut == noCeiling || planted.Is(planted.MirrorKeepsProducers) {
+		return l.RestoreTo
+	}
+	return max(l.Mirror.Cut, l.RestoreTo)
+}
+
 // ReadOnly reports whether only the link may write. The partition's transactions are then the source's.
 func (m Mirrored) ReadOnly() bool { return metadata.Mirror{State: m.State}.ReadOnly() }
 
@@ -74,7 +83,6 @@ type Mirror struct {
 	epoch int32
 	// copying is held from the check of the state to the end of the change that it allows.
 	copying sync.Mutex
-	sealed  bool // used only by Seal, whose calls must not overlap
 }
 
 // AsMirror returns a Mirror whose changes fail unless this broker leads in leaderEpoch.
@@ -96,12 +104,14 @@ func (m *Mirror) Open() error {
 
 // LastBatch returns the header of the last committed batch, or nil if there is none. It blocks on the disk, and fails while
 // the batch is being downloaded from tiered storage.
-func (m *Mirror) LastBatch() (recordbatch.Batch, error) {
-	last := FetchRequest{Offset: m.HighWatermark() - 1, MaxBytes: 1, CurrentLeaderEpoch: m.epoch, LastFetchedEpoch: -1, EveryBatch: true}
-	if last.Offset < m.log.LogStartOffset() {
+func (m *Mirror) LastBatch() (recordbatch.Batch, error) { return m.headerAt(m.HighWatermark() - 1) }
+
+func (m *Mirror) headerAt(offset int64) (recordbatch.Batch, error) {
+	if offset < m.log.LogStartOffset() {
 		return nil, nil
 	}
-	res, _ := m.Read(&last, last.MaxBytes, true, false)
+	req := FetchRequest{Offset: offset, MaxBytes: 1, CurrentLeaderEpoch: m.epoch, LastFetchedEpoch: -1, EveryBatch: true}
+	res, _ := m.Read(&req, req.MaxBytes, true, false)
 	switch {
 	case res.Err != nil:
 		return nil, res.Err
@@ -162,34 +172,42 @@ func (m *Mirror) Settled(state operations.MirrorState) bool {
 	return r.leading && r.highWatermark == end && !hasELR(r.partition) && (r.asLeader == nil || r.asLeader.synced() >= end)
 }
 
-// Seal aborts the open transactions and appends a producer reset, unless an earlier leader has. It blocks on the disk.
+// settleStart makes the log start offset durable. If copying has stopped just after a skip, it first moves it past the batch
+// that marks the skip, as the next fetch would have.
+func (m *Mirror) settleStart() error {
+	start := m.log.LogStartOffset()
+	if !m.isRemote(start) { // a failover must not need the object store, nor an intact first batch
+		if first, err := m.headerAt(start); err == nil && first != nil && first.IsProducerReset() {
+			start = first.NextOffset()
+		}
+	}
+	if err := m.log.SetLogStartOffset(start); !errors.Is(err, engine.ErrDiskFull) {
+		return err
+	}
+	return nil
+}
+
+// Seal aborts the open transactions, and appends nothing else. It blocks on the disk.
 func (m *Mirror) Seal() error {
 	if err := m.Open(); err != nil {
 		return err
 	}
 	end := m.log.LogEndOffset() // before the state is read: the first write after the promotion then fails this one
-	mirror := m.Leadership().Mirror
-	if mirror.State != operations.MirrorSealing {
+	if m.Leadership().Mirror.State != operations.MirrorSealing {
 		return errMirrorStopped
 	}
-	if m.sealed || end == 0 || end > mirror.Cut && len(m.log.Producers()) == 0 {
-		return nil
-	}
-	var batches []byte
+	var markers []byte
 	for _, open := range m.log.OpenTxns() {
 		marker, err := m.markerFor(open, false)
 		if err != nil {
 			return err
 		}
-		batches = append(batches, marker...)
+		markers = append(markers, marker...)
 	}
-	reset := recordbatch.NewProducerReset(0)
-	if planted.Is(planted.MirrorKeepsProducers) {
-		reset = recordbatch.NewPlaceholder(0)
+	if err := m.settleStart(); err != nil || markers == nil {
+		return err
 	}
-	_, err := m.log.AppendAsLeader(append(batches, reset...),
-		engine.AppendOptions{LeaderEpoch: m.epoch, Origin: engine.OriginCoordinator, AtOffset: &end})
-	m.sealed = err == nil
+	_, err := m.log.AppendAsLeader(markers, engine.AppendOptions{LeaderEpoch: m.epoch, Origin: engine.OriginCoordinator, AtOffset: &end})
 	m.followers.Signal()
 	return err
 }

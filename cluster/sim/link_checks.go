@@ -148,7 +148,7 @@ func (l *clusterLink) checkBatch(m *mirrorLog, b recordbatch.Batch, next int64) 
 	copied := found && isCopy(b, m.theirs.batches[at], m.own.compacted)
 	switch marker, _ := b.TxnMarker(); {
 	case b.BaseOffset() >= m.cut:
-		if m.state != operations.MirrorPromoted && (marker.Commit || !b.IsControl() && b.Count() > 0) {
+		if m.state != operations.MirrorPromoted && (marker.Commit || !b.IsControl()) {
 			l.target.failf("%s: offset %d is past the cut at %d, and is written before the promotion", m.name, b.BaseOffset(), m.cut)
 		}
 	case m.theirs.lost: // see diverged

@@ -65,7 +65,7 @@ func TestLinkThereAndBack(t *testing.T) {
 	back := "link create prod --topics .* --source " + addressB
 	a.contains(exitOK, back+" --dry-run", "mirrors no topic")
 	a.contains(exitOK, back+" --failback", "mirrors 1 topic: orders", "topic users: partition 0 of the local topic has the offsets 3 to 3")
-	a.awaitMirrored(6)
+	a.awaitMirrored(5)
 	a.run(exitOK, words("link promote prod --topics orders")...)
 	a.run(exitOK, words("produce orders -v f")...)
 	a.prints("e\nf\n", words("consume orders --group billing -n 2")...)
@@ -143,4 +143,24 @@ func TestLinkWithALateStart(t *testing.T) {
 	u.awaitMirrored(3)
 	u.contains(exitFailed, "link promote prod", "group billing: it has not read the records before --start-time")
 	u.prints("c\n", words("consume old -e")...)
+}
+
+// The source is gone when the mirror restarts, so only the disk knows where the log starts.
+func TestMirrorKeepsItsStartOverAKill(t *testing.T) {
+	t.Parallel()
+	source, address, stop := linkSource(t)
+	u := newBucketUser(t)
+	node := u.startOne()
+	u.run(exitOK, words("link create prod --topics orders --source "+address)...)
+	u.awaitMirrored(3)
+	source.run(exitOK, words("topic delete-records orders --before 2")...)
+	source.run(exitOK, words("produce orders -v d")...)
+	u.awaitMirrored(4)
+	u.run(exitOK, words("link promote prod")...)
+	node.kill()
+	stop()
+	u.ageHeartbeat()
+	startAll(node)
+	u.run(exitOK, words("produce orders -v e")...)
+	u.prints("2\tc\n3\td\n4\te\n", words("consume orders -e --columns offset,value")...)
 }

@@ -86,7 +86,7 @@ func TestLinkFromCreateToDelete(t *testing.T) {
 	u.contains(exitOK, "link list", "prod active")
 	u.prints("link prod deleted\n  topic users  mirror -> none\n", words("link delete prod --delete-mirrors")...)
 	u.run(client.ExitNotFound, words("topic describe users")...)
-	u.prints("b\nc\nd\n", words("consume orders -e")...)
+	u.prints("1\tb\n2\tc\n3\td\n", words("consume orders -e --columns offset,value")...)
 }
 
 func TestLinkFailover(t *testing.T) {

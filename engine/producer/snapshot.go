@@ -234,7 +234,7 @@ func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 func (p *State) decodeEntry(id int64, b []byte) *entry {
 	last := decodeBatch(b[2:])
 	e := &entry{
-		epoch:            int16(binary.BigEndian.Uint16(b)),
+		epoch: int16(binary.BigEndian.Uint16(b)), markedOffset: p.End - 1,
 		coordinatorEpoch: int32(binary.BigEndian.Uint32(b[26:])), txnFirstOffset: int64(binary.BigEndian.Uint64(b[30:])),
 	}
 	e.setTimestamp(last.Timestamp)

@@ -32,8 +32,11 @@ type entry struct {
 	lastTimestamp int64 // of the last batch (ms); decides when the producer expires
 	// lastActive (ms) decides which producer is evicted first. It is lastTimestamp, which the client chooses,
 	// unless the batch was appended since the log was loaded.
-	lastActive       int64
-	txnFirstOffset   int64 // of the open transaction, -1 none
+	lastActive     int64
+	txnFirstOffset int64 // of the open transaction, -1 none
+	// markedOffset is where the transaction of the last marker began, or that marker's offset if it ended none. A snapshot lacks
+	// it, and so stands in with its own last offset.
+	markedOffset     int64
 	newest           Batch
 	older            *[cachedBatches - 1]Batch // the newest first; nil before the second batch
 	coordinatorEpoch int32                     // -1 unknown
@@ -88,12 +91,12 @@ func (e *entry) setEpoch(epoch int16) {
 // is guarded by the log's append lock.
 //
 // States of a producer: unknown -> known (first batch) -> newer epoch (batch or marker) ... -> expired or evicted.
-// Edges: update, applyControl, Expire, evictIdle, and a producer reset in Apply.
+// Edges: update, applyControl, Expire, evictIdle, ForgetBelow, and a producer reset in Apply.
 type State struct {
 	entries table
 	// open maps each producer with an open transaction to the transaction's first offset.
 	open map[int64]int64
-	// finished is nil until a transaction ends, to save memory.
+	// finished is nil until a transaction ends or ForgetBelow applies, to save memory.
 	finished *finishedTxns
 	// guards holds the TxnGuards of producers that are about to begin a transaction.
 	guards     map[int64]*TxnGuard
@@ -107,6 +110,8 @@ type State struct {
 type finishedTxns struct {
 	ended   []EndedTxn         // they hold back the last stable offset until the marker is below the high watermark
 	aborted []index.AbortedTxn // for the transaction index
+	// forgotten is the cut below which all transactions have ended, and ForgetBelow has removed their producers.
+	forgotten int64
 }
 
 // EndedTxn is an ended transaction whose marker is not yet below the high watermark.
@@ -265,7 +270,7 @@ func (p *State) applyControl(b recordbatch.Batch) {
 	p.endGuard(b.ProducerID())
 	e := p.getOrAdd(b.ProducerID())
 	e.setEpoch(b.ProducerEpoch())
-	e.coordinatorEpoch = m.CoordinatorEpoch
+	e.coordinatorEpoch, e.markedOffset = m.CoordinatorEpoch, b.BaseOffset()
 	e.setTimestamp(b.MaxTimestamp())
 	if e.txnFirstOffset >= 0 {
 		if p.finished == nil {
@@ -279,7 +284,7 @@ func (p *State) applyControl(b recordbatch.Batch) {
 				LastStableOffset: min(p.FirstOpenOffset(), b.LastOffset()+1),
 			})
 		}
-		e.txnFirstOffset = -1
+		e.markedOffset, e.txnFirstOffset = e.txnFirstOffset, -1
 	}
 }
 

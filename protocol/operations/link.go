@@ -128,7 +128,7 @@ type MirrorState string
 const (
 	Mirroring      MirrorState = "mirroring"
 	MirrorStopping MirrorState = "stopping" // the leaders stop fetching, and replicate what they have
-	MirrorSealing  MirrorState = "sealing"  // the cuts are stored; the leaders abort open transactions and reset the producers
+	MirrorSealing  MirrorState = "sealing"  // the cuts are stored; the leaders abort open transactions
 	MirrorPromoted MirrorState = "promoted" // an ordinary topic
 )
 

@@ -15,8 +15,8 @@ func NewPlaceholder(offset int64) Batch {
 // Empty clears this field. A control batch would not do, because aiokafka fails on an empty one.
 const resetTimestamp = -2
 
-// NewProducerReset returns the placeholder at which a log forgets all producers, because the earlier producer ids were
-// assigned by another cluster.
+// NewProducerReset returns the placeholder at which a log forgets all producers, because a mirror has skipped
+// records that may have ended their transactions.
 func NewProducerReset(offset int64) Batch {
 	b, timestamp := NewPlaceholder(offset), int64(resetTimestamp)
 	binary.BigEndian.PutUint64(b[offBaseTimestamp:], uint64(timestamp))

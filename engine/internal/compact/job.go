@@ -18,6 +18,9 @@ type Job struct {
 	Segments []*segment.Segment
 	// FirstDirty is the first offset that is not compacted yet. UpTo is the first that must not be compacted.
 	FirstDirty, UpTo int64
+	// EndsLog means that consumers see no record from UpTo on. The last record then stays, even if it is an expired tombstone or marker.
+	// Kafka has it in its active segment, and some clients fail on a log that ends in an empty batch.
+	EndsLog bool
 	// NowMs is the time from which new delete horizons count. The true time may be up to SkewMs earlier.
 	NowMs, SkewMs int64
 

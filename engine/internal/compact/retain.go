@@ -16,7 +16,7 @@ func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted 
 	var discard bool
 	if b.IsControl() {
 		aborted, o.Marker = g.txns.markerRead(b)
-		discard = o.Marker && g.pastHorizon(b) && (b.Count() == 0 || g.mayRemove())
+		discard = o.Marker && g.pastHorizon(b) && !g.isLast(b.LastOffset()) && (b.Count() == 0 || g.mayRemove())
 	} else {
 		discard = g.txns.batchRead(b)
 	}
@@ -89,7 +89,7 @@ func (g *cleaning) isLastOfProducer(b recordbatch.Batch) bool {
 func (g *cleaning) keep(b recordbatch.Batch, r *recordbatch.Record) bool {
 	offset := b.BaseOffset() + int64(r.OffsetDelta)
 	switch {
-	case b.IsControl(), offset >= g.End:
+	case b.IsControl(), offset >= g.End, g.isLast(offset):
 		return true
 	case r.Key == nil:
 		g.RecordsWithoutKey++
@@ -120,6 +120,8 @@ func (g *cleaning) mayRemove() bool {
 	g.Held++
 	return false
 }
+
+func (j *Job) isLast(offset int64) bool { return j.EndsLog && offset == j.UpTo-1 }
 
 // pastHorizon reports whether the tombstones or the marker of a batch have been kept for long enough.
 func (j *Job) pastHorizon(b recordbatch.Batch) bool {

@@ -1,0 +1,30 @@
+package producer
+
+import (
+	"cmp"
+)
+
+// ForgetBelow removes what the state has from the offsets below cut, whose producer ids another cluster may have assigned.
+// It keeps what is from later offsets, also for the same id. So the batches need no mark at the cut, and a replay need not know it.
+//
+// It does nothing until the state has reached the cut, and all transactions from before it have ended. It is cheap to repeat.
+func (p *State) ForgetBelow(cut int64) {
+	done := cut == 0 || (p.finished != nil && p.finished.forgotten == cut)
+	if done || p.End < cut || p.FirstOpenOffset() < cut {
+		return
+	}
+	for id, e := range p.entries.all() {
+		for e.n > 0 && e.batch(int(e.n)-1).LastOffset < cut {
+			e.n--
+		}
+		if e.markedOffset >= cut {
+			continue
+		}
+		if e.coordinatorEpoch = -1; e.n == 0 && e.txnFirstOffset < 0 {
+			p.entries.remove(id)
+		}
+	}
+	p.shrink(p.counted - p.size())
+	p.finished = cmp.Or(p.finished, new(finishedTxns))
+	p.finished.forgotten = cut
+}
