@@ -87,9 +87,12 @@ func linkSummary(l operations.LinkStatus) string {
 		line("group offsets", groupOffsetsAge(l.Groups, l.OffsetsMs))
 	}
 	line("problem", l.Problems...)
-	unverified := 0
+	unverified, overtaken := 0, 0
 	for _, m := range l.Mirrors {
-		unverified += m.Unverified
+		unverified, overtaken = unverified+m.Unverified, overtaken+m.Overtaken
+	}
+	if overtaken > 0 {
+		line("overtaken", "the source's retention overtook the first copy in "+count(overtaken, "partition")+"; it went on from the new start")
 	}
 	if unverified > 0 {
 		line("unverified", count(unverified, "partition")+" continued past offsets that the source no longer has; run kserver link verify")
@@ -111,6 +114,9 @@ func printMirrors(w io.Writer, mirrors []operations.MirrorStatus) error {
 		if m.Unverified > 0 {
 			state += fmt.Sprintf(", %d unverified", m.Unverified)
 		}
+		if m.Overtaken > 0 {
+			state += fmt.Sprintf(", %d overtaken", m.Overtaken)
+		}
 		lag, lagTime, contact := lagCells(m.MirrorLag, m.State == operations.Mirroring)
 		rows = append(rows, []string{m.Topic, fmt.Sprint(m.PartitionCount), state, lag, lagTime, contact, m.Problem})
 	}
@@ -127,6 +133,9 @@ func printMirrorPartitions(w io.Writer, mirrors []operations.MirrorStatus) error
 			}
 			if p.Unverified {
 				state += ", unverified"
+			}
+			if p.OvertakenAt > 0 {
+				state += fmt.Sprint(", skipped to ", p.OvertakenAt)
 			}
 			lag, lagTime, contact := lagCells(p.MirrorLag, m.State == operations.Mirroring)
 			rows = append(rows, []string{

@@ -61,7 +61,8 @@ be read. Lag and the effects of retention and compaction are only reported.`,
 		if err := s.signals.Err(); err != nil {
 			return err
 		}
-		return errors.Join(s.out.show(verdicts, func(w io.Writer) error { return printVerdicts(w, verdicts) }), checkVerdicts(verdicts))
+		err = s.out.show(verdicts, func(w io.Writer) error { return printVerdicts(w, verdicts) })
+		return errors.Join(err, checkVerdicts(verdicts), storeVerdicts(s.cluster, l.Name, verdicts))
 	})
 	return cmd
 }
@@ -96,7 +97,8 @@ type mirrorVerdict struct {
 	Offset  *int64 `json:"offset,omitempty"` // of the difference
 	Problem string `json:"problem,omitempty"`
 
-	err error
+	err    error
+	doubts int64 // operations.MirrorPartition.Doubts, if the partition was unverified
 }
 
 func compareMirrors(s *session, l operations.LinkStatus) (verdicts []*mirrorVerdict) {
@@ -107,7 +109,9 @@ func compareMirrors(s *session, l operations.LinkStatus) (verdicts []*mirrorVerd
 	for _, m := range l.Mirrors {
 		for _, p := range m.Partitions {
 			v := &mirrorVerdict{Partition: operations.Partition{Topic: m.Topic, Index: p.Index}}
-			verdicts = append(verdicts, v)
+			if verdicts = append(verdicts, v); p.Unverified {
+				v.doubts = p.Doubts
+			}
 			go func() {
 				slots <- struct{}{}
 				v.set(comparePartition(ctx, s.cluster, m, p))
@@ -185,6 +189,25 @@ func (v *mirrorVerdict) set(r verify.Result, err error) {
 	default:
 		v.Verdict, v.Result = verdictEqual, &r
 	}
+}
+
+// storeVerdicts tells the link which of its unverified partitions are equal to their source.
+func storeVerdicts(cc *clusterClient, link string, verdicts []*mirrorVerdict) error {
+	const perRequest = operations.MaxLinkBytes / 400 // with the longest names
+	var equal []operations.VerifiedPartition
+	for _, v := range verdicts {
+		if v.doubts > 0 && v.err == nil {
+			equal = append(equal, operations.VerifiedPartition{Partition: v.Partition, Doubts: v.doubts})
+		}
+	}
+	for chunk := range slices.Chunk(equal, perRequest) {
+		ctx, cancel := cc.step()
+		_, err := client.AlterLink(ctx, cc.cl, operations.AlterLink{Action: operations.LinkVerified, Name: link, Verified: chunk})
+		if cancel(); err != nil {
+			return fmt.Errorf("some partitions stay marked as unverified: %w", err)
+		}
+	}
+	return nil
 }
 
 // checkVerdicts returns an error that names the first partition with a problem.

@@ -95,7 +95,8 @@ func (m *Manager) Alter(req *operations.AlterLink, done func(*operations.LinkAlt
 func (m *Manager) alter(t *serial.Task, req *operations.AlterLink, deadline time.Time) (*operations.LinkAltered, error) {
 	defines := req.Action == operations.LinkCreate || req.Action == operations.LinkAlter
 	promotes := req.Action == operations.LinkPromote || req.Action == operations.LinkFailover
-	if defines != (req.Settings != nil) || !promotes && len(req.Topics) > 0 {
+	verifies := req.Action == operations.LinkVerified
+	if defines != (req.Settings != nil) || verifies != (len(req.Verified) > 0) || (!promotes && len(req.Topics) > 0) {
 		return nil, errors.New("the fields of the request do not fit its action")
 	}
 	if req.Action == operations.LinkCreate {
@@ -113,6 +114,10 @@ func (m *Manager) alter(t *serial.Task, req *operations.AlterLink, deadline time
 	switch {
 	case promotes:
 		return l.promote(t, req, deadline)
+	case verifies:
+		if change.Steps, err = l.planVerified(req.Verified); err != nil {
+			return nil, err
+		}
 	case req.Action == operations.LinkDelete:
 		change.Delete = true
 	case l.State == operations.LinkEnded:

@@ -27,7 +27,8 @@ type cursor struct {
 	// next is the first offset that is still to be copied. It is past the log end while the records before it are being skipped.
 	next int64
 	// last is the header of the mirror's last batch, until the source's has been compared with it.
-	last       recordbatch.Batch
+	last recordbatch.Batch
+	// unverified means that the cursor has continued without proof since its last report.
 	unverified bool
 	// wasShort means that the source has ended before the mirror since the last comparison, so only a certain match counts.
 	wasShort bool
@@ -45,6 +46,9 @@ type cursor struct {
 	withheld sighting
 	// skipDeleted lets the mirror pass what the source no longer has.
 	skipDeleted bool
+	// firstCopy means that the partition has never caught up. firstEnd and overtakenAt are as in metadata.MirrorHistory.
+	firstCopy             bool
+	firstEnd, overtakenAt int64
 }
 
 // offset returns the offset to fetch.
@@ -61,6 +65,9 @@ func (c *cursor) seek(first int64) (err error) {
 		return err
 	}
 	own := c.log.Log().LogEndOffset()
+	if own == 0 {
+		c.firstEnd = c.end
+	}
 	switch c.next = max(own, c.start); {
 	case c.log.HighWatermark() < own:
 		return errUnreplicated
@@ -69,6 +76,8 @@ func (c *cursor) seek(first int64) (err error) {
 	case c.end < own:
 		c.wasShort = true
 		return stopf("the source ends at offset %d and the mirror at %d, so it has lost records or was created again"+copyAgain, c.end, own)
+	case c.start > own && c.firstCopy && c.log.CheckTrim() == nil: // a link that was created now would begin there too
+		c.overtakenAt = c.start
 	case c.start > own && !c.skipDeleted:
 		return stopf("the source has deleted offsets %d to %d before they were copied"+skipAdvice, own, c.start-1)
 	case c.start < own && !planted.Is(planted.MirrorTrustsSource):
@@ -177,6 +186,7 @@ func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
 	case gap && !c.compacted && !c.sparse:
 		return errGap
 	case (gap || thinned(b)) && (c.compacted || c.sparse):
+		c.unverified = c.unverified || !c.compacted
 		return c.admitCompaction(next, nowMs)
 	}
 	return nil
@@ -190,12 +200,16 @@ func (c *cursor) doubtGap() error {
 		return stopf("the source leaves out offset %d, which may end an open transaction"+skipAdvice, c.next)
 	}
 	c.sparse, c.doubted = c.doubted == c.next+1, c.next+1
-	c.unverified = c.unverified || c.sparse
 	return nil
 }
 
 func (c *cursor) admitCompaction(offset, nowMs int64) error {
 	if nowMs <= c.safeUntilMs || planted.Is(planted.MirrorMissesTombstones) {
+		return nil
+	}
+	// A tombstone goes in a later compaction than the records that it deletes, and that rarely begins without new records.
+	if c.end == c.firstEnd {
+		c.unverified = true
 		return nil
 	}
 	return finalf("the mirror was behind for longer than delete.retention.ms, and the source has compacted offset %d, "+

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/protocol/operations"
 )
@@ -45,6 +46,10 @@ func (e *feed) receive(g *replica.AppendGroup, data *kmsg.FetchResponseTopicPart
 // report tells the partition about the response to a request from the time sentMs.
 func (e *feed) report(sentMs int64) {
 	p := e.p
+	p.history = p.history.Merge(metadata.MirrorHistory{FirstEnd: e.firstEnd, OvertakenAt: e.overtakenAt})
+	if e.unverified && e.last == nil {
+		p.history.Doubts, e.unverified = p.history.Doubts+1, false
+	}
 	if p.of.State != operations.Mirroring { // inspect has taken over
 		return
 	}
@@ -57,7 +62,9 @@ func (e *feed) report(sentMs int64) {
 		p.apart = false
 	}
 	if e.last == nil {
-		p.unverified, p.wasShort = p.unverified || e.unverified, false
+		if p.wasShort = false; e.next >= e.end {
+			p.history.CaughtUp = 1
+		}
 		p.saw(sighting{e.end, sentMs})
 	}
 	if e.last == nil && !p.final() && (e.grew || e.next >= e.end) {

@@ -131,6 +131,7 @@ func (f *fetcher) seek(t *serial.Task, e *feed) (err error) {
 		}
 	}
 	e.skipDeleted, e.wasShort = f.l.selects.skips(e.route.Topic), e.p.wasShort
+	e.firstCopy, e.firstEnd = e.p.history.CaughtUp == 0, e.p.history.FirstEnd
 	err = serial.Await(t, func(done func(error)) {
 		f.l.m.disk(f.dir).Post(func() {
 			err := e.seek(first)

@@ -113,7 +113,7 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 	}
 	l.mirrors, l.led = nil, nil
 	for topic, note := range image.Mirrors(&l.Link) {
-		m, ends := newMirror(topic, note), image.MirrorEnds(topic.ID)
+		m, ends, histories := newMirror(topic, note), image.MirrorEnds(topic.ID), image.MirrorHistories(topic)
 		l.mirrors = append(l.mirrors, m)
 		for i, state := range m.Partitions {
 			if state.Leader != l.m.cfg.NodeID || !m.ReadOnly() {
@@ -128,6 +128,10 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 				if p = newPartition(m.partitionID(i), hosted, state.LeaderEpoch, image.MirrorCurrent(m.ID)); i < len(ends) {
 					p.storedEnd = ends[i]
 				}
+			}
+			// A topic that has become a mirror in place has no first copy, and earlier releases store only the ends.
+			if p.history = p.history.Merge(histories[i]); m.FirstEpoch == 0 || (histories[i] == metadata.MirrorHistory{} && p.storedEnd > 0) {
+				p.history.CaughtUp = 1
 			}
 			if reason := image.MirrorFailure(p.id); reason != "" {
 				p.problem = stop{reason, true}

@@ -36,10 +36,11 @@ type partition struct {
 	// seen is the latest end of the source, and goal the oldest that the high watermark has not reached.
 	seen, goal sighting
 	// currentMs is the time of the last goal that it has reached. emptyMs is the last time at which the log was seen empty.
-	currentMs, emptyMs   int64
-	storedEnd            int64 // from metadata.MetadataImage.MirrorEnds, until the loaded log has been compared with it
-	openTxns             int
-	unverified, wasShort bool // as in cursor
+	currentMs, emptyMs int64
+	storedEnd          int64 // from metadata.MetadataImage.MirrorEnds, until the loaded log has been compared with it
+	openTxns           int
+	wasShort           bool // as in cursor
+	history            metadata.MirrorHistory
 
 	settled    operations.MirrorState // the last state in which replica.Mirror.Settled held
 	inspecting bool
@@ -102,6 +103,7 @@ type progress struct {
 	CurrentMs int64                  `json:"current_ms"`
 	Final     bool                   `json:"final,omitempty"`
 	Settled   operations.MirrorState `json:"settled,omitempty"`
+	History   metadata.MirrorHistory `json:"history,omitzero"`
 }
 
 var unknownLag = operations.MirrorLag{Records: operations.Unknown, Ms: operations.Unknown, ContactMs: operations.Unknown}
@@ -112,7 +114,8 @@ func unknownPartition(index int32) operations.MirrorPartition {
 
 func (p *partition) progress(nowMs int64) progress {
 	r := progress{MirrorPartition: unknownPartition(p.id.Index), Topic: p.id.TopicID, Epoch: p.epoch, Final: p.final(), Settled: p.settled}
-	r.OpenTxns, r.Problem, r.Stopped, r.Unverified = p.openTxns, sentence(p.problem), isStop(p.problem), p.unverified
+	r.OpenTxns, r.Problem, r.Stopped = p.openTxns, sentence(p.problem), isStop(p.problem)
+	r.History, r.Unverified = p.history, p.history.Doubts > p.history.Verified
 	if p.fetching && p.problem == nil && nowMs < p.throttledMs && nowMs > inMs(p.seen.ms, refreshInterval) {
 		r.Problem = fmt.Sprintf("a quota of the source holds it back for another %d s", 1+(p.throttledMs-nowMs)/1000)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
+	"kserver/internal/lazy"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
@@ -58,8 +59,12 @@ func (s *selection) group(name string) bool {
 // skips reports whether a mirror may pass deleted records. Kafka Streams deletes those of its repartition topics as soon
 // as it has processed them.
 func (s *selection) skips(topic string) bool {
-	return s.skipDeleted.match(topic) || strings.HasSuffix(topic, "-repartition")
+	return s.skipDeleted.match(topic) || repartitionTopic().MatchString(topic)
 }
+
+// repartitionTopic also matches the two topics of a foreign-key join, whether that has a name or not.
+var repartitionTopic = lazy.Regexp(
+	`-(repartition|subscription-(registration|response)-topic|KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic)$`)
 
 // checkSettings finds the mistakes that show without the source.
 func checkSettings(name string, s *operations.LinkSettings, now time.Time) error {

@@ -104,11 +104,14 @@ func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
 		Topic: m.Name, State: m.State, Failover: m.Failover,
 		Compacted: m.compacted, PartitionCount: len(m.Partitions),
 	}
-	cuts := l.m.image().Cuts(m.Topic)
+	cuts, histories := l.m.image().Cuts(m.Topic), l.m.image().MirrorHistories(m.Topic)
 	for i := range cmp.Or(len(cuts), len(m.Partitions)) {
 		p := unknownPartition(int32(i))
 		if m.ReadOnly() && i < len(m.Partitions) {
 			p = v.of(m, i).MirrorPartition
+		}
+		if i < len(m.Partitions) {
+			describeHistory(&p, histories[i], v.of(m, i).History)
 		}
 		if cuts != nil {
 			cut := cuts[i]
@@ -124,6 +127,9 @@ func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
 		}
 		if p.Unverified {
 			s.Unverified++
+		}
+		if p.OvertakenAt > 0 {
+			s.Overtaken++
 		}
 		s.MirrorLag, s.Partitions = addLag(s.MirrorLag, p.MirrorLag), append(s.Partitions, p)
 	}

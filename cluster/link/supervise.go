@@ -43,7 +43,7 @@ func (l *link) supervise(t *serial.Task) {
 			steps = append(steps, step)
 		}
 	}
-	for _, run := range chunks(steps, chunkBytes, func(s metadata.MirrorStep) int { return 100 + 100*s.Partitions + 500*len(s.Failures) }) {
+	for _, run := range chunks(steps, chunkBytes, func(s metadata.MirrorStep) int { return 100 + 200*s.Partitions + 500*len(s.Failures) }) {
 		if _, err := l.m.change(t, &metadata.LinkChange{Link: l.Link, Steps: run}); err != nil {
 			l.logger.Debug("cannot store the progress of a link: will retry", "err", err)
 			return
@@ -56,13 +56,16 @@ func (l *link) nextStep(v *view, m *mirror) (step metadata.MirrorStep, due bool)
 	if !m.ReadOnly() {
 		return step, false
 	}
-	step = metadata.MirrorStep{Topic: m.ID, Partitions: len(m.Partitions), Failures: map[int32]string{}}
 	image, settled, currentMs := l.m.image(), true, int64(math.MaxInt64)
+	step, histories := m.newStep(), image.MirrorHistories(m.Topic)
 	var cuts []metadata.Cut
 	for i := range m.Partitions {
 		p := v.of(m, i)
 		settled, currentMs = settled && p.Settled == m.State, min(currentMs, p.CurrentMs)
 		cuts = append(cuts, metadata.Cut{Offset: p.End, SourceEnd: p.SourceEnd, ContactMs: p.ContactMs, OpenTxns: int64(p.OpenTxns)})
+		if histories[i].Merge(p.History) != histories[i] {
+			step.Histories[int32(i)] = p.History
+		}
 		if p.Final && image.MirrorFailure(m.partitionID(i)) == "" {
 			step.Failures[int32(i)] = p.Problem
 		}
@@ -78,7 +81,13 @@ func (l *link) nextStep(v *view, m *mirror) (step metadata.MirrorStep, due bool)
 			step.Ends = append(step.Ends, c.Offset)
 		}
 	}
-	return step, step.To != "" || step.CurrentMs != 0 || len(step.Failures) > 0
+	return step, step.To != "" || step.CurrentMs != 0 || len(step.Failures)+len(step.Histories) > 0
+}
+
+func (m *mirror) newStep() metadata.MirrorStep {
+	return metadata.MirrorStep{
+		Topic: m.ID, Partitions: len(m.Partitions), Failures: map[int32]string{}, Histories: map[int32]metadata.MirrorHistory{},
+	}
 }
 
 // checkpointMs is how old the stored metadata.MetadataImage.MirrorCurrent may get. A new leader has that much less time to catch up.

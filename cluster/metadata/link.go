@@ -207,13 +207,14 @@ type MirrorTopic struct {
 type MirrorStep struct {
 	Topic UUID `json:"topic"`
 	// To is the next state, or "". Partitions is their number when the step was decided.
-	To         operations.MirrorState `json:"to,omitempty"`
-	Partitions int                    `json:"partitions"`
-	Failover   bool                   `json:"failover,omitempty"`
-	Cuts       []Cut                  `json:"cuts,omitzero"`
-	CurrentMs  int64                  `json:"current_ms,omitempty"`
-	Ends       []int64                `json:"ends,omitzero"` // with CurrentMs
-	Failures   map[int32]string       `json:"failures,omitzero"`
+	To         operations.MirrorState  `json:"to,omitempty"`
+	Partitions int                     `json:"partitions"`
+	Failover   bool                    `json:"failover,omitempty"`
+	Cuts       []Cut                   `json:"cuts,omitzero"`
+	CurrentMs  int64                   `json:"current_ms,omitempty"`
+	Ends       []int64                 `json:"ends,omitzero"` // with CurrentMs
+	Failures   map[int32]string        `json:"failures,omitzero"`
+	Histories  map[int32]MirrorHistory `json:"histories,omitempty"`
 }
 
 // ACLChange adds or removes a link's copy of an ACL.

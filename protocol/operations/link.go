@@ -45,7 +45,8 @@ const (
 	LinkResume   LinkAction = "resume"
 	LinkPromote  LinkAction = "promote"
 	LinkFailover LinkAction = "failover"
-	LinkDelete   LinkAction = "delete" // refused while the link has mirrors that are not promoted
+	LinkVerified LinkAction = "verified" // ends MirrorPartition.Unverified
+	LinkDelete   LinkAction = "delete"   // refused while the link has mirrors that are not promoted
 )
 
 // AlterLink is the request that changes a link. A promotion or failover has begun when it returns, and completes by itself.
@@ -57,6 +58,14 @@ type AlterLink struct {
 	// Topics has the patterns of the mirrors to promote or fail over. Without any, all are, and the link ends.
 	Topics       []string `json:"topics,omitzero"`
 	ValidateOnly bool     `json:"validate_only,omitempty"`
+	// Verified is for LinkVerified.
+	Verified []VerifiedPartition `json:"verified,omitzero"`
+}
+
+// VerifiedPartition was found equal to its source. Doubts is MirrorPartition.Doubts from before the comparison.
+type VerifiedPartition struct {
+	Partition
+	Doubts int64 `json:"doubts"`
 }
 
 const (
@@ -170,9 +179,10 @@ type MirrorStatus struct {
 	Compacted bool `json:"compacted,omitempty"`
 	MirrorLag
 	PartitionCount int `json:"partition_count"`
-	// Stopped and Unverified count such partitions. Problem is that of one partition, with its number.
+	// Stopped, Unverified and Overtaken count such partitions. Problem is that of one partition, with its number.
 	Stopped    int               `json:"stopped,omitempty"`
 	Unverified int               `json:"unverified,omitempty"`
+	Overtaken  int               `json:"overtaken,omitempty"`
 	Problem    string            `json:"problem,omitempty"`
 	Partitions []MirrorPartition `json:"partitions,omitzero"`
 }
@@ -191,8 +201,11 @@ type MirrorPartition struct {
 	Problem string `json:"problem,omitempty"`
 	Stopped bool   `json:"stopped,omitempty"`
 	// Unverified means that its leader has continued although it could not compare the last batch after an interruption,
-	// or although a topic that is not compacted has gaps.
-	Unverified bool `json:"unverified,omitempty"`
+	// or although a topic that is not compacted has gaps, or one that is may have lost tombstones. Doubts counts these events.
+	Unverified bool  `json:"unverified,omitempty"`
+	Doubts     int64 `json:"doubts,omitempty"`
+	// OvertakenAt is the offset to which its first copy has skipped, because the source had deleted the records before it.
+	OvertakenAt int64 `json:"overtaken_at,omitempty"`
 }
 
 // Restrict removes what concerns topics or groups that are not visible. Totals do not change.

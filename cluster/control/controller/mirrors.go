@@ -202,6 +202,7 @@ func (c *Controller) planMirrorSteps(image *metadata.MetadataImage, l *metadata.
 		if s.CurrentMs > image.MirrorCurrent(t.ID) {
 			records = append(append(records, metadata.MirrorEndsRecords(t.ID, s.Ends)...), metadata.MirrorCurrentRecord(t.ID, s.CurrentMs))
 		}
+		records = append(records, image.MergeMirrorHistories(t, s.Histories)...)
 		for _, index := range slices.Sorted(maps.Keys(s.Failures)) {
 			records = append(records, metadata.MirrorFailureRecord(metadata.PartitionID{TopicID: t.ID, Index: index}, s.Failures[index]))
 		}

@@ -1,0 +1,37 @@
+package link
+
+import "testing"
+
+func TestCompactionAfterTombstonesMayHaveExpired(t *testing.T) {
+	for _, c := range []struct {
+		name              string
+		end, nowMs        int64
+		stops, unverified bool
+	}{
+		{name: "in time", end: 200, nowMs: 1000},
+		{name: "late, from an idle source", end: 100, nowMs: 1001, unverified: true},
+		{name: "late, from a source that has got records", end: 101, nowMs: 1001, stops: true},
+	} {
+		at := cursor{firstEnd: 100, end: c.end, safeUntilMs: 1000}
+		if err := at.admitCompaction(5, c.nowMs); isStop(err) != c.stops || at.unverified != c.unverified {
+			t.Errorf("%s: %v, unverified: %t", c.name, err, at.unverified)
+		}
+	}
+}
+
+func TestTopicsThatStreamsPurges(t *testing.T) {
+	for topic, want := range map[string]bool{
+		"app-words-repartition":                                            true,
+		"app-join-subscription-registration-topic":                         true,
+		"app-join-subscription-response-topic":                             true,
+		"app-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000006-topic":    true,
+		"app-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000014-topic":        true,
+		"app-KTABLE-FK-JOIN-SUBSCRIPTION-STATE-STORE-0000000010-changelog": false,
+		"app-repartition-audit":                                            false,
+		"orders-topic":                                                     false,
+	} {
+		if got := new(selection).skips(topic); got != want {
+			t.Errorf("%s: skips is %t", topic, got)
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"kserver/internal/testkit"
+)
+
+func TestLinkFollowsRetentionInItsFirstCopy(t *testing.T) {
+	t.Parallel()
+	s, u := newOddSource(t, "delete", 0), newBucketUser(t)
+	s.change(func() { s.end = 10 }) // the others are not sent in time
+	node := u.startOne()
+	u.run(exitOK, words("link create prod --topics orders --source "+s.address.String())...)
+	u.prints("a\n", words("consume orders -n 1")...)
+	node.kill()
+	s.change(func() { s.start = s.add(9, "b").BaseOffset() })
+	u.ageHeartbeat()
+	startAll(node)
+	u.awaitMirrored(10)
+	u.contains(exitOK, "link status prod", "the source's retention overtook the first copy in 1 partition")
+
+	s.change(func() { s.start = s.add(20, "c").BaseOffset() })
+	u.awaitOutput("has deleted offsets 10 to 19", words("link status prod")...)
+	u.run(exitOK, words("link failover prod")...)
+	u.prints("b\n", words("consume orders -e")...)
+}
+
+func TestUnverifiedLastsUntilAComparison(t *testing.T) {
+	t.Parallel()
+	s, u := linkOddSource(t, "delete")
+	unverified := func() bool {
+		status, _ := u.run(exitOK, words("link status prod")...)
+		return strings.Contains(status, "1 unverified")
+	}
+	gapAt := func(offset int64) {
+		s.change(func() { s.add(offset+1, "b") })
+		u.awaitMirrored(offset + 2)
+		testkit.Slow.WaitFor(t, "the mark", unverified)
+	}
+	gapAt(1)
+	if u.run(exitOK, words("link verify prod")...); unverified() {
+		t.Error("the mark outlasts the comparison")
+	}
+	gapAt(3)
+	if u.run(exitOK, words("link failover prod")...); !unverified() { // no leader reports it any more
+		t.Error("the mark is not stored")
+	}
+}
