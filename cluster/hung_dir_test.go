@@ -14,10 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/coordinator/backend"
 	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // startWithFreezable starts three nodes. Node 1 has the disk that it returns.
@@ -213,4 +215,30 @@ func TestShutdownAbandonsAHungDirectory(t *testing.T) {
 			t.Errorf("the marker in %s: %v", dir, err)
 		}
 	}
+}
+
+// A coordinator retries a load that is in progress. After a storage error, its groups would stay unavailable.
+func TestCoordinatorLoadOutlastsAHungWrite(t *testing.T) {
+	t.Parallel()
+	disk, nodes, cl := startWithFreezable(t)
+	createIn(t, nodes, cl, "/b", "t", 1)
+	writeVia(t, nodes[0], "t")
+	thaw := disk.freeze()
+	defer thaw()
+	cl.Produce(t.Context(), &kgo.Record{Topic: "t"}, nil)
+	waitFor(t, "the stall", func() bool { return nodes[0].logs.Dirs()[1].Stalled })
+	for _, replicas := range [][]int32{{1, 2}, {1}} { // a new leader epoch during the write
+		assignment := kadm.AlterPartitionAssignmentsReq{"t": {0: replicas}}
+		if _, err := kadm.NewClient(cl).AlterPartitionAssignments(testContext(t), assignment); err != nil {
+			t.Fatal(err)
+		}
+	}
+	storage := &backend.Storage{Replicas: nodes[0].replicas, Topic: "t"}
+	load := func() error { return storage.Replay(0, func(recordbatch.Batch) error { return nil }, func(error) {}) }
+	waitFor(t, "the new epoch", func() bool { return nodes[0].topic(t, "t").Partitions[0].LeaderEpoch > 0 })
+	if err := load(); protocol.CodeOf(err) != protocol.CoordinatorLoadInProgress {
+		t.Errorf("a load during the write: %v", err)
+	}
+	thaw()
+	waitFor(t, "the load", func() bool { return load() == nil })
 }

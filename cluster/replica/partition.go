@@ -114,7 +114,7 @@ func (p *Partition) Activate() error {
 	p.mu.Lock()
 	if p.log.FencePending() {
 		p.mu.Unlock()
-		return errFencePending
+		return ErrFencePending
 	}
 	if !p.activated.Load() {
 		p.state.loaded(p.log.LogEndOffset(), p.log.DurableEndOffset(), p.log.HighWatermark())
@@ -125,7 +125,8 @@ func (p *Partition) Activate() error {
 	return nil
 }
 
-var errFencePending = protocol.Errorf(protocol.KafkaStorageError, "A write of an earlier leader epoch waits for the disk.")
+// ErrFencePending is an error of Activate that ends when the disk returns.
+var ErrFencePending = protocol.Errorf(protocol.KafkaStorageError, "A write of an earlier leader epoch waits for the disk.")
 
 // HighWatermark returns the end offset (exclusive) of the committed records. It is valid once the
 // partition is activated.

@@ -80,7 +80,9 @@ func (s *Storage) Replay(partition int32, fn func(recordbatch.Batch) error, comm
 		return perr
 	}
 	s.backlogs.discard(partition)
-	if err := p.Activate(); err != nil {
+	if err := p.Activate(); errors.Is(err, replica.ErrFencePending) {
+		return protocol.Errorf(protocol.CoordinatorLoadInProgress, "The log waits for its disk.")
+	} else if err != nil {
 		return err
 	}
 	if p.Restoring() {
