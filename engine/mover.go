@@ -38,12 +38,22 @@ type mover struct {
 	stepDue  bool // a step is scheduled
 	closed   bool
 
+	// listed is a copy of queue for callers that must not wait for a step, whose disk may hang.
+	listMu sync.Mutex // never held during I/O
+	listed []listedMove
+
 	alone sync.Mutex // held during Log.whileAlone
 
 	// copying is the log whose move has begun, and switching the same log during the last step of the move.
 	copying, switching atomic.Pointer[Log]
 
 	pending, completed, failed, bytes atomic.Int64
+}
+
+// listedMove is a move with the progress of its last completed step.
+type listedMove struct {
+	future    *futureLog
+	size, end int64
 }
 
 // MoveListener takes part in the last step of each move. Its methods must not block or call the
@@ -92,7 +102,8 @@ func (v *mover) setRate(bytesPerSecond int64) {
 // directory cancels a move. No log moves before SetBrokerEpoch, because its directory holds the evidence
 // of lost records until then. After a restart, AllFound starts unfinished moves again.
 //
-// Errors: ErrStorage (with ErrDiskFull if the log does not fit), ErrCorrupt, ErrLogClosed.
+// Errors: ErrStorage (with ErrDiskFull if the log does not fit), ErrCorrupt, ErrLogClosed. It is also ErrStorage if a
+// disk of this move, or of the one that is running, hangs.
 func (m *LogManager) MoveLog(l *Log, dir string) error { return m.moveLog(l, dir, false) }
 
 // moveLog is MoveLog. A resumed move is not checked for room in advance, because its earlier copy still
@@ -103,6 +114,11 @@ func (m *LogManager) moveLog(l *Log, dir string, resumed bool) error {
 		return fmt.Errorf("engine: %s cannot move to %s", l.tp, dir)
 	}
 	v := m.mover
+	if !resumed && !m.closed.Load() {
+		if err := v.checkResponds(l.dir(), to); err != nil {
+			return err
+		}
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.closed {
@@ -128,9 +144,27 @@ func (m *LogManager) moveLog(l *Log, dir string, resumed bool) error {
 		return err
 	}
 	v.queue, v.futures[l.tp] = append(v.queue, f), f
+	v.listMu.Lock()
+	v.listed = append(v.listed, listedMove{future: f})
+	v.listMu.Unlock()
 	v.promised[to] += f.promised
 	v.pending.Add(1)
 	v.stepAfter(0)
+	return nil
+}
+
+// checkResponds fails if one of dirs hangs, or a directory of the running move, which may then hold mu.
+func (v *mover) checkResponds(dirs ...*logDir) error {
+	v.listMu.Lock()
+	if len(v.listed) > 0 {
+		dirs = append(dirs, v.listed[0].future.from, v.listed[0].future.to)
+	}
+	v.listMu.Unlock()
+	for _, d := range v.m.dirs {
+		if slices.Contains(dirs, d) && d.Offline() == nil && (d.Hangs() || !d.Responds()) {
+			return fmt.Errorf("%w: the disk of %s hangs", ErrStorage, d.Path)
+		}
+	}
 	return nil
 }
 
@@ -186,6 +220,9 @@ func (v *mover) step() {
 	f := v.queue[0]
 	before := f.transferred
 	done, err := v.advance(f)
+	v.listMu.Lock()
+	v.listed[0] = listedMove{f, f.size, f.end}
+	v.listMu.Unlock()
 	v.throttle.Record(int(f.transferred-before), began)
 	v.bytes.Add(f.transferred - before)
 	switch {
@@ -252,6 +289,9 @@ func (v *mover) end(f *futureLog, err error) {
 	if v.switching.CompareAndSwap(l, nil) && v.listener != nil {
 		v.listener.MoveEnded(l)
 	}
+	v.listMu.Lock()
+	defer v.listMu.Unlock()
+	v.listed = slices.DeleteFunc(v.listed, func(other listedMove) bool { return other.future == f })
 }
 
 // close closes the files of the move in progress. The next startup finds its directory.
@@ -279,15 +319,15 @@ type FutureInfo struct {
 	OffsetLag int64
 }
 
-// Futures lists the moves that have not ended, in the order in which they run. It may wait for the disk.
+// Futures lists the moves that have not ended, in the order in which they run. It does not wait for a disk.
 func (m *LogManager) Futures() []FutureInfo {
 	v := m.mover
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	infos := make([]FutureInfo, 0, len(v.queue))
-	for _, f := range v.queue {
-		if f.log.Err() == nil {
-			infos = append(infos, FutureInfo{f.log.tp, f.to.Path, f.size, max(0, f.log.logEnd.Load()-f.end)})
+	v.listMu.Lock()
+	defer v.listMu.Unlock()
+	infos := make([]FutureInfo, 0, len(v.listed))
+	for _, move := range v.listed {
+		if f := move.future; f.log.Err() == nil {
+			infos = append(infos, FutureInfo{f.log.tp, f.to.Path, move.size, max(0, f.log.logEnd.Load()-move.end)})
 		}
 	}
 	return infos

@@ -346,7 +346,7 @@ func startDirMoves(cc *clusterClient, broker int32, changes []*dirReplica) error
 			switch {
 			case a.Err == nil, errors.Is(a.Err, kerr.ReplicaNotAvailable), errors.Is(a.Err, kerr.UnknownTopicOrPartition): // removed meanwhile
 			case errors.Is(a.Err, kerr.KafkaStorageError):
-				return client.Failf(client.ExitFailed, "%s was refused: the replica is damaged, or a disk is offline or too full; "+
+				return client.Failf(client.ExitFailed, "%s was refused: the replica is damaged, or a disk is offline, hung or too full; "+
 					"see the broker's log. Moves that have started continue", what)
 			default:
 				return client.ResponseError(what, a.Err, "")
