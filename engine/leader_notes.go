@@ -33,6 +33,8 @@ type LeaderNote struct {
 	MetadataOffset int64 `json:"metadataOffset"`
 	// End is an offset that the log had reached by then. Nothing above it was committed together with a replica outside the ISR.
 	End int64 `json:"end"`
+	// Sent is the end of the records that were sent since then to brokers that count as down, or 0.
+	Sent int64 `json:"sent,omitempty"`
 	// Sole means that the leader was the only member of the ISR.
 	Sole bool `json:"-"`
 }
@@ -67,6 +69,20 @@ func (l *Log) SetLeaderNote(sole bool, leaderEpoch, partitionEpoch int32, metada
 	}
 	l.leaderNote.Store(note)
 	l.dir().queueLeaderNotes()
+}
+
+// NoteSent raises LeaderNote.Sent in the note of this run, if there is one. It does not wait for the disk.
+func (l *Log) NoteSent(end int64) {
+	for {
+		before := l.leaderNote.Load()
+		if before == nil || before == removedNote || end <= max(before.End, before.Sent) {
+			return
+		}
+		note := *before
+		if note.Sent = end; l.leaderNote.CompareAndSwap(before, &note) {
+			l.dir().queueLeaderNotes()
+		}
+	}
 }
 
 // RemoveLeaderNote removes the log's note, if it has one. It does not wait for the disk.

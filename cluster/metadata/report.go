@@ -167,6 +167,9 @@ type LogEnd struct {
 	NotedAt int64
 }
 
+// SentMore is the LogEnd.NotedAt of a replica that may have lost records that it has sent to a broker that counts as down.
+const SentMore = -1
+
 // EpochStart returns the first offset of LastEpoch, or else the log end offset.
 func (e LogEnd) EpochStart() int64 { return e.Offset - e.EpochLength }
 

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"slices"
 
 	"kserver/cluster/metadata"
@@ -26,7 +27,9 @@ func (m *Manager) findLogEnd(e *metadata.LogEnd) {
 	if err != nil {
 		return
 	}
-	if note, found := p.log.LeaderNote(); found && offset >= note.End {
+	if note, found := p.log.LeaderNote(); found && offset < note.Sent {
+		e.NotedAt = metadata.SentMore
+	} else if found && offset >= note.End {
 		e.NotedAt = note.MetadataOffset
 	}
 	if e.Offset, e.LastEpoch = offset, lastEpoch; lastEpoch > 0 {
@@ -46,6 +49,25 @@ func (p *Partition) updateNote(state *metadata.Partition, image *metadata.Metada
 		if b, registered := image.Broker(self); registered && !b.Fenced {
 			p.log.SetLeaderNote(len(state.ISR) == 1, state.LeaderEpoch, state.PartitionEpoch, image.Version)
 		}
+	}
+}
+
+// noteSent adds to the note that a follower has been sent records, if its broker counts as down.
+func (p *Partition) noteSent(follower int32) {
+	if l := p.leadership.Load(); l.ISR == l.Replicas {
+		return
+	}
+	b, registered := p.m.cfg.Latest().Broker(follower)
+	if !registered || b.Active() {
+		return
+	}
+	note, _ := p.log.LeaderNote()
+	switch {
+	case b.Epoch > note.MetadataOffset: // it has started since, so the note says nothing about it
+	case note.Sent > 0 && !b.InControlledShutdown: // it may fetch for hours, and the note cannot be written each time
+		p.log.NoteSent(math.MaxInt64)
+	default:
+		p.log.NoteSent(p.log.LogEndOffset())
 	}
 }
 

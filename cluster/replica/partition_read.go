@@ -210,6 +210,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	if req.Isolation == ReadLogEnd && info.Range != nil {
 		info.Range.SetForReplica()
 		p.sentTo(req, info.Size)
+		p.noteSent(req.Replica)
 	} else if info.Range != nil {
 		p.sample(max(req.Offset, info.StartOffset), info.Size)
 	}

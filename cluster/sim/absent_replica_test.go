@@ -106,3 +106,35 @@ func TestSoleLeaderDiesAsItIsElected(t *testing.T) {
 		})
 	}
 }
+
+// TestComparisonWaitsForAFencedFollower: it reaches no controller, and so counts as down, but it still fetches.
+func TestComparisonWaitsForAFencedFollower(t *testing.T) {
+	t.Parallel()
+	for _, newLeader := range []bool{false, true} {
+		runOutage(t, dedicated, 3, 2, true, func(w *world, a, b *machine) {
+			c := w.thirdBroker(a, b)
+			if newLeader { // the note of the first leader knows of no fetch
+				w.net.Isolate(c.id)
+				w.run(2*metadata.KafkaSession, nil)
+				w.stopInTurn(a)
+				w.startInTurn(a)
+				w.heal()
+			}
+			for _, m := range w.withRole(controllerRole) {
+				w.net.Cut(c.id, m.id)
+				w.net.Cut(m.id, c.id)
+			}
+			w.run(2*metadata.KafkaSession, nil)
+			w.must(a.disk.SyncAll(dataDir))
+			w.expectWrites()
+			a.die(true)
+			b.die(true)
+			w.startInTurn(b, a)
+			w.run(2*metadata.KafkaSession, nil)
+			w.expectLeader(metadata.NoLeader)
+			w.heal()
+			w.run(2*metadata.KafkaSession, nil)
+			w.expectWrites()
+		})
+	}
+}

@@ -161,7 +161,8 @@ func (pc *partitionChange) worthWaitingFor(id int32) bool {
 // broker went down, and still has the records of that time. A recovery of the quorum may have forgotten a broker's return.
 func (pc *partitionChange) knownBehind(id int32, ends map[int32]metadata.LogEnd) bool {
 	b, registered := pc.image.Broker(id)
-	if !registered || b.DownSince == 0 {
+	sentMore := func(other int32) bool { return ends[other].NotedAt == metadata.SentMore }
+	if !registered || b.DownSince == 0 || slices.ContainsFunc(pc.Replicas, sentMore) {
 		return false
 	}
 	since := max(b.DownSince, pc.image.Recovery().Offset)
