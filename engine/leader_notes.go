@@ -35,6 +35,8 @@ type LeaderNote struct {
 	End int64 `json:"end"`
 	// Sent is the end of the records that were sent since then to brokers that count as down, or 0.
 	Sent int64 `json:"sent,omitempty"`
+	// ReplicatedTo is the high watermark when all replicas were last in sync, or 0 if that is unknown.
+	ReplicatedTo int64 `json:"replicatedTo,omitempty"`
 	// Sole means that the leader was the only member of the ISR.
 	Sole bool `json:"-"`
 }
@@ -55,14 +57,14 @@ type leaderNoteKey struct {
 var removedNote = new(LeaderNote)
 
 // SetLeaderNote replaces the log's note, unless that is of the same partition epoch. It does not wait for the disk.
-func (l *Log) SetLeaderNote(sole bool, leaderEpoch, partitionEpoch int32, metadataOffset int64) {
+func (l *Log) SetLeaderNote(sole bool, leaderEpoch, partitionEpoch int32, metadataOffset, replicatedTo int64) {
 	if before := l.leaderNote.Load(); before != nil && before.PartitionEpoch == partitionEpoch {
 		return
 	}
 	id, _ := l.TopicID() // zeros match no topic
 	note := &LeaderNote{
 		TopicID: id[:], Partition: l.tp.Partition, LeaderEpoch: leaderEpoch, PartitionEpoch: partitionEpoch,
-		MetadataOffset: metadataOffset, End: -1, Sole: sole,
+		MetadataOffset: metadataOffset, End: -1, ReplicatedTo: replicatedTo, Sole: sole,
 	}
 	if l.isLoaded() {
 		note.End = l.durable.Load()
@@ -82,6 +84,22 @@ func (l *Log) NoteSent(end int64) {
 		if note.Sent = end; l.leaderNote.CompareAndSwap(before, &note) {
 			l.dir().queueLeaderNotes()
 		}
+	}
+}
+
+// NoteReplicatedTo stores a leader's LeaderNote.ReplicatedTo on its follower, which may lead next. If the log has no note,
+// it gets one that proves nothing else. It does not wait for the disk.
+func (l *Log) NoteReplicatedTo(offset int64) {
+	before, latest := l.leaderNote.Load(), l.latestNote()
+	if latest == nil {
+		id, _ := l.TopicID()
+		latest = &LeaderNote{TopicID: id[:], Partition: l.tp.Partition, LeaderEpoch: -1, PartitionEpoch: -1}
+	} else if latest.ReplicatedTo == offset {
+		return
+	}
+	note := *latest
+	if note.ReplicatedTo = offset; l.leaderNote.CompareAndSwap(before, &note) {
+		l.dir().queueLeaderNotes()
 	}
 }
 

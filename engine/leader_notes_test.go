@@ -31,7 +31,7 @@ func TestLeaderNotesOutliveRuns(t *testing.T) {
 	if err := vfs.WriteFile(disk, "/data/kserver-sole-leaders", []byte(old)); err != nil {
 		t.Fatal(err)
 	}
-	run(func(_ *LogManager, logs [2]*Log) { logs[1].SetLeaderNote(false, 5, 6, 70) })
+	run(func(_ *LogManager, logs [2]*Log) { logs[1].SetLeaderNote(false, 5, 6, 70, 0) })
 	run(func(m *LogManager, logs [2]*Log) {
 		if sole := m.SoleLeaders(); len(sole) != 1 || sole[0].PartitionEpoch != 3 || sole[0].End != 4 || sole[0].MetadataOffset != 0 {
 			t.Errorf("the notes of a sole leader are %+v", sole)

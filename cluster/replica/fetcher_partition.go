@@ -140,6 +140,9 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 // followOffsets applies the leader's high watermark and log start offset.
 func (part *fetcherPartition) followOffsets(data *kmsg.FetchResponseTopicPartition) error {
 	part.p.setLeaderHighWatermark(part.epoch, data.HighWatermark, protocol.UnderReplicated(data))
+	if offset, l := protocol.ReplicatedTo(data), part.p.leadership.Load(); offset != 0 && l.ISR < l.Replicas {
+		part.p.log.NoteReplicatedTo(offset)
+	}
 	return part.writer().FollowLogStart(data.LogStartOffset)
 }
 

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -47,9 +48,17 @@ func (p *Partition) updateNote(state *metadata.Partition, image *metadata.Metada
 	case state.Leader == self && image != nil:
 		// A fenced broker may have just started on an old copy. The record that deposes it can follow in a later batch.
 		if b, registered := image.Broker(self); registered && !b.Fenced {
-			p.log.SetLeaderNote(len(state.ISR) == 1, state.LeaderEpoch, state.PartitionEpoch, image.Version)
+			p.log.SetLeaderNote(len(state.ISR) == 1, state.LeaderEpoch, state.PartitionEpoch, image.Version, p.replicatedTo())
 		}
 	}
+}
+
+// replicatedTo is replication.replicatedTo, or else the value in the note.
+func (p *Partition) replicatedTo() int64 {
+	note, _ := p.log.LeaderNote()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cmp.Or(p.state.replicatedTo(), note.ReplicatedTo)
 }
 
 // noteSent adds to the note that a follower has been sent records, if its broker counts as down.

@@ -163,9 +163,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		res.HighWatermark = p.log.HighWatermark()
 		l := p.leadership.Load() // the order matters: the ISR shrinks before the high watermark passes a replica
 		if res.UnderReplicated = l.ISR < l.Replicas; res.UnderReplicated && p.log.Config().Compact {
-			p.mu.Lock()
-			res.ReplicatedTo = p.state.replicatedTo()
-			p.mu.Unlock()
+			res.ReplicatedTo = p.replicatedTo()
 		}
 	}
 	bound := p.readBound(req.Isolation)

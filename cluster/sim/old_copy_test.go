@@ -37,12 +37,17 @@ func (w *world) overwrite() {
 // It returns how often a replica was copied again.
 func runCompacted(t *testing.T, story func(w *world, leader, follower *machine)) (copies int) {
 	t.Helper()
+	return runCompactedOn(t, 2, story)
+}
+
+func runCompactedOn(t *testing.T, replicas int, story func(w *world, leader, follower *machine)) (copies int) {
+	t.Helper()
 	var log strings.Builder
 	r := simulate(Config{Log: &log}, func(w *world) {
 		s := plainShape(3)
-		s.Roles, s.Replicas, s.MinISR, s.Compacts = twoBrokers, 2, 1, true
+		s.Roles, s.Replicas, s.MinISR, s.Compacts = layout(1, 0, replicas), replicas, 1, true
 		w.begin(s)
-		w.createTopic(newTopic(compactedTopic, 1, 2, "cleanup.policy", "compact", "segment.ms", "500"))
+		w.createTopic(newTopic(compactedTopic, 1, replicas, "cleanup.policy", "compact", "segment.ms", "500"))
 		w.run(time.Second, nil)
 		w.put("kept", []byte("value"))
 		w.put("deleted", []byte("value"))
@@ -106,6 +111,12 @@ func TestIntactReplicaIsNotCopiedAgain(t *testing.T) {
 			away(w)
 			w.startInTurn(a)
 		},
+		"the follower crashes, and the leader restarts": func(w *world, a, b *machine) {
+			b.die(true)
+			away(w)
+			w.stopInTurn(a)
+			w.startInTurn(a, b)
+		},
 		"both restart": func(w *world, a, b *machine) {
 			w.stopInTurn(b)
 			away(w)
@@ -125,5 +136,23 @@ func TestIntactReplicaIsNotCopiedAgain(t *testing.T) {
 				t.Errorf("a replica is copied %d times", copies)
 			}
 		})
+	}
+}
+
+// TestIntactReplicaOutlivesARollingRestart: each leader tells the next what all replicas once had.
+func TestIntactReplicaOutlivesARollingRestart(t *testing.T) {
+	t.Parallel()
+	copies := runCompactedOn(t, 3, func(w *world, a, b *machine) {
+		b.die(true)
+		w.run(10*time.Second, nil)
+		w.overwrite()
+		for _, m := range []*machine{a, w.thirdBroker(a, b)} {
+			w.stopInTurn(m)
+			w.startInTurn(m)
+		}
+		w.startInTurn(b)
+	})
+	if copies != 0 {
+		t.Errorf("a replica is copied %d times", copies)
 	}
 }
