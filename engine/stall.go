@@ -19,7 +19,7 @@ func (d *logDir) watchForStalls() {
 		DependsOn: d.committer.OtherDevice,
 	}
 	if len(cfg.Dirs) > 1 && d != d.m.metadataDir() {
-		watch.Writers = max(1, cfg.WritersPerDir)
+		watch.Writers, watch.WhenIdle = max(1, cfg.WritersPerDir), true
 	}
 	d.Watch(watch)
 }
