@@ -87,9 +87,30 @@ func (f *fetcher) processPartition(part *fetcherPartition, data *kmsg.FetchRespo
 		} else if ok {
 			f.append(part, data)
 		} else {
-			f.truncateFully(part, data.LogStartOffset, "the leader may have removed tombstones that this replica lacks")
+			f.startAgain(part, data)
 		}
 	}
+}
+
+// startAgain discards a compacted log. What may be an old copy is saved first if the leader has the only other one, which
+// may be damaged without knowing.
+func (f *fetcher) startAgain(part *fetcherPartition, data *kmsg.FetchResponseTopicPartition) {
+	p := part.p
+	lastSpare := p.leadership.Load().ISR == 1 && p.log.Completeness().State != engine.Copying
+	if lastSpare && p.mayBeOldCopy(protocol.ReplicatedTo(data)) && !f.saveAndEmpty(part) {
+		return
+	}
+	f.truncateFully(part, data.LogStartOffset, "the leader may have removed tombstones that this replica lacks")
+}
+
+// saveAndEmpty removes all local records, and reports whether it could. Unlike a full truncation, it saves the committed ones.
+func (f *fetcher) saveAndEmpty(part *fetcherPartition) bool {
+	if err := part.writer().TruncateTo(part.p.log.LocalLogStartOffset()); err != nil {
+		f.failed(part, err)
+		return false
+	}
+	part.p.truncated()
+	return true
 }
 
 // append appends the fetched records and applies the leader's high watermark and log start offset.
@@ -198,12 +219,9 @@ func (f *fetcher) diverged(part *fetcherPartition, data *kmsg.FetchResponseTopic
 		end = min(end, own)
 	}
 	if start := log.LocalLogStartOffset(); end < start || start == log.LogEndOffset() {
-		if err := part.writer().TruncateTo(start); err != nil { // unlike a full truncation, it saves the committed records
-			f.failed(part, err)
-			return
+		if f.saveAndEmpty(part) {
+			f.truncateFully(part, data.LogStartOffset, noSharedOffsets)
 		}
-		part.p.truncated()
-		f.truncateFully(part, data.LogStartOffset, noSharedOffsets)
 		return
 	}
 	f.m.cfg.Logger.Info("truncating a replica that diverges from its leader", "topic", part.p.TopicPartition().Topic,

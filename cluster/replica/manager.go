@@ -366,7 +366,9 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 		m.setRestore(&l, p, s)
 	} else if s.Log.Compact && s.Image != nil {
 		own, registered := s.Image.Broker(m.cfg.NodeID)
-		l.Crashed, l.LeaderDamaged = registered && own.InDoubt(), s.Image.Damaged(p.TopicID(), index, to.Leader)
+		leader, led := s.Image.Broker(to.Leader)
+		l.Crashed = registered && own.InDoubt() && led && leader.SendsTime() // an older leader could never clear the suspicion
+		l.LeaderDamaged = s.Image.Damaged(p.TopicID(), index, to.Leader)
 	}
 	if shared == nil || *shared != l {
 		shared = &l

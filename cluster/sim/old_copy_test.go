@@ -60,7 +60,11 @@ func runCompactedOn(t *testing.T, replicas int, story func(w *world, leader, fol
 	if r.Err != nil {
 		t.Error(r.Err)
 	}
-	return strings.Count(log.String(), "the leader may have removed tombstones")
+	copies = strings.Count(log.String(), "the leader may have removed tombstones")
+	if saved := strings.Count(log.String(), "truncating committed records"); replicas == 2 && saved != copies {
+		t.Errorf("the only spare copy is discarded %d times, and saved %d times", copies, saved)
+	}
+	return copies
 }
 
 func TestOldCopyRevivesNoKeys(t *testing.T) {
