@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"kserver/cluster/agreement"
 	"kserver/protocol/operations"
 )
 
@@ -61,9 +62,10 @@ func (n *Node) healthReport() operations.Logins {
 		}
 	}
 	r.Warnings = append(r.Warnings, n.linkWarnings()...)
-	if b := n.cfg.Broker; !b.Roles.Broker && b.Authorizer == nil && n.composed.Load() && n.control.Image().ACLs().Len() > 0 {
-		// A dedicated controller has no registration that could be compared with the others.
-		r.Warnings = append(r.Warnings, "it has no authorizer.class.name, so it does not enforce the cluster's ACLs")
+	if b := n.cfg.Broker; !b.Roles.Broker && b.Authorizer == nil && n.composed.Load() {
+		if id, found := agreement.Enforcer(n.control.Image()); found {
+			r.Problems = append(r.Problems, fmt.Sprintf("it has no authorizer.class.name, but broker %d enforces the cluster's ACLs", id))
+		}
 	}
 	if n.env.ReportSecurity != nil {
 		n.env.ReportSecurity(n.control.Image(), &r)

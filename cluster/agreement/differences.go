@@ -56,6 +56,17 @@ func needed(image *metadata.MetadataImage, key string) bool {
 	return key == configs.AuthorizerClass && image.ACLs().Len() > 0
 }
 
+// Enforcer returns a broker that enforces the cluster's ACLs, if there are any. A dedicated controller declares no settings, so it
+// compares itself with that broker.
+func Enforcer(image *metadata.MetadataImage) (id int32, found bool) {
+	for _, b := range established(image, nil) {
+		if b.values[configs.AuthorizerClass] != "" {
+			return b.id, needed(image, configs.AuthorizerClass)
+		}
+	}
+	return -1, false
+}
+
 // CheckEnforces returns an error for a broker that is held back and would allow what the others deny. It must get
 // no replica and no vote, even at an administrator's request.
 func CheckEnforces(image *metadata.MetadataImage, id int32) error {

@@ -407,6 +407,18 @@ func TestBrokerLosesWhatTheClusterUses(t *testing.T) {
 	})
 }
 
+func TestDedicatedControllerLosesTheAuthorizer(t *testing.T) {
+	t.Parallel()
+	s := plainShape(3)
+	s.Roles, s.Authorizer = layout(3, 0, 3), true
+	runExpiring(t, 0, s, func(e *expiring) {
+		e.restart(e.machine(1), noAuthorizer)
+		e.expectHealth(false, "has no authorizer.class.name, but broker")
+		e.restart(e.machine(1), mistake{})
+		e.expectHealth(true, "")
+	})
+}
+
 // TestProtectionJudgesWhatABrokerKeeps: the new value is above that of the broker's file, but below what the broker keeps.
 func TestProtectionJudgesWhatABrokerKeeps(t *testing.T) {
 	t.Parallel()
