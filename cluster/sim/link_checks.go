@@ -44,6 +44,7 @@ type mirrorLog struct {
 	own, theirs *committedLog
 	state       operations.MirrorState
 	cut         int64 // or noCut
+	caughtUp    bool
 }
 
 const noCut = math.MaxInt64
@@ -118,9 +119,9 @@ func (l *clusterLink) follow(image *metadata.MetadataImage) {
 	var mirrors []*mirrorLog
 	l.image, l.offsetLogs = image, nil
 	for t := range image.Topics() {
-		note, cuts := image.Mirror(t), image.Cuts(t)
+		note, cuts, histories := image.Mirror(t), image.Cuts(t), image.MirrorHistories(t)
 		for i := range t.Partitions {
-			m := &mirrorLog{name: partition{t.Name, int32(i)}, state: note.State, cut: noCut}
+			m := &mirrorLog{name: partition{t.Name, int32(i)}, state: note.State, cut: noCut, caughtUp: histories[i].CaughtUp > 0}
 			m.own, m.theirs = l.target.checks.logOf(t, i), l.source.checks.logs[logID{note.SourceID, i}]
 			if t.Name == protocol.ConsumerOffsetsTopic {
 				l.offsetLogs = append(l.offsetLogs, m.own)
@@ -161,9 +162,9 @@ func (l *clusterLink) checkBatch(m *mirrorLog, b recordbatch.Batch, next int64) 
 	}
 }
 
-// checkGap checks that a mirror skips only deleted records, and only at its start or with the operator's consent.
+// checkGap checks that a mirror skips only deleted records, and only in its first copy or with the operator's consent.
 func (l *clusterLink) checkGap(m *mirrorLog, from, to int64) {
-	if m.name.topic != trimmedTopic || to > l.trimmed || from > 0 && l.settings.SkipDeleted == nil {
+	if m.name.topic != trimmedTopic || to > l.trimmed || from > 0 && m.caughtUp && l.settings.SkipDeleted == nil {
 		l.target.failf("%s: the mirror skips offsets %d to %d", m.name, from, to-1)
 	}
 }

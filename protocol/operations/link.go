@@ -27,7 +27,7 @@ type LinkSettings struct {
 	// StartMs is the record timestamp at which new mirrors begin, unless they are compacted. 0 is the source's start.
 	StartMs int64 `json:"start_ms,omitempty"`
 	// SkipDeleted selects the mirrors that continue when the source has deleted records before they were copied.
-	// The repartition topics of Kafka Streams always do.
+	// The topics that Kafka Streams purges always do.
 	SkipDeleted []string `json:"skip_deleted,omitzero"`
 	// Failback lets a local topic become a mirror in place, if the source is a kserver cluster that has promoted its
 	// own mirror of that topic, and the topic has had no record since.
