@@ -273,6 +273,7 @@ func newACLAddCommand(c *connection) *cobra.Command {
 	}
 	a.add(cmd)
 	cmd.Flags().BoolVar(&a.deny, "deny", false, "deny the operations, even if other ACLs allow them")
+	cmd.Flags().Bool("yes", false, "do not ask on a terminal before an ACL that may lock other users out")
 	dryRun := dryRunFlag(cmd)
 	req := kmsg.NewPtrCreateACLsRequest()
 	check := func(args []string) error {
@@ -305,28 +306,34 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		if err := s.cluster.need(ctx, "adding ACLs", kmsg.CreateACLs); err != nil {
 			return err
 		}
-		if *dryRun {
-			var acls []aclLine
-			for _, r := range req.Creations {
-				acls = append(acls, newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
+		var acls []aclLine
+		for _, r := range req.Creations {
+			acls = append(acls,
+				newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
+		}
+		if s.warnOfLockout(ctx, &a, acls) && !*dryRun {
+			if err := s.askConsent("Continue?"); err != nil {
+				return err
 			}
+		}
+		ctx, cancel := s.cluster.step() // the answer may have taken longer than --timeout
+		defer cancel()
+		if *dryRun {
 			return s.out.showDryRun(planACLs(ctx, s.cluster, acls, true))
 		}
 		resp, err := req.RequestWith(ctx, s.cluster.cl)
 		if err != nil {
 			return err
 		}
-		lines := []aclLine{}
-		for i, r := range req.Creations {
-			line := newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType)
+		for i, line := range acls {
 			if i < len(resp.Results) {
-				if err := brokerError(fmt.Sprintf("%s %s for %s", line.Permission, line.Operation, r.Principal), resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage); err != nil {
+				what := fmt.Sprintf("%s %s for %s", line.Permission, line.Operation, line.Principal)
+				if err := brokerError(what, resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage); err != nil {
 					return err
 				}
 			}
-			lines = append(lines, line)
 		}
-		return showACLs(s.out, lines)
+		return showACLs(s.out, acls)
 	})
 	return cmd
 }

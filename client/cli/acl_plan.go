@@ -83,7 +83,7 @@ func (l aclLine) on() string {
 
 // comparePermissions returns the effective permissions before and after, for the principals and
 // resources of the changed ACLs. It ignores super users and allow.everyone.if.no.acl.found, which
-// brokers do not report.
+// Kafka does not report.
 func comparePermissions(acls, before, after []aclLine) []command.Change {
 	var a acl.Authorizer
 	old, now := ruleSet(before), ruleSet(after)

@@ -49,10 +49,18 @@ func (s *session) confirm(losses []command.Loss) error {
 	for _, loss := range losses {
 		s.out.note("warning: %s", visible(loss.String()))
 	}
-	if yes, _ := s.cmd.Flags().GetBool("yes"); yes || len(losses) == 0 || !s.interactive() {
+	if len(losses) == 0 {
 		return nil
 	}
-	fmt.Fprint(s.out.stderr, "This cannot be undone. Continue? [y/N] ")
+	return s.askConsent("This cannot be undone. Continue?")
+}
+
+// askConsent fails if a person declines. With --yes, or without a terminal, it does not ask.
+func (s *session) askConsent(question string) error {
+	if yes, _ := s.cmd.Flags().GetBool("yes"); yes || !s.interactive() {
+		return nil
+	}
+	fmt.Fprint(s.out.stderr, question+" [y/N] ")
 	answer := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(s.cmd.InOrStdin()).ReadString('\n') // the end of the input is no consent

@@ -16,7 +16,7 @@ var permissionKeys = []*Def{
 }
 
 // authorizerTable holds the keys that Kafka's authorizer reads. They are not broker keys in Kafka,
-// so DescribeConfigs omits them.
+// so DescribeBroker omits them.
 var authorizerTable = newTable([]*Def{
 	obeyed(String, "super.users", "", notNull{}, ReadOnly,
 		"Principals that are allowed every operation, as Type:Name separated by semicolons: User:admin;User:broker. Include the principals that brokers and controllers use to connect to each other."),

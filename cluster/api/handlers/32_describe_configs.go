@@ -16,7 +16,8 @@ import (
 //
 // Returns the effective configs of topics, this broker, the cluster-wide broker default (name ""),
 // groups and client metrics subscriptions: all keys, or the requested keys that exist. For the log
-// level, see loggers.go.
+// level, see loggers.go. Unlike Kafka, it shows allow.everyone.if.no.acl.found to a request that names
+// the key, so that kserver acl add need not warn where a first ACL is harmless.
 // v1 source and synonyms (KIP-226) · v3 type and documentation (KIP-569) · v4 flexible.
 func handle32DescribeConfigs(b *Broker, r *Request) {
 	var req kmsg.DescribeConfigsRequest
@@ -65,7 +66,14 @@ func describeResource(b *Broker, rr *kmsg.DescribeConfigsRequestResource) ([]con
 		if err := checkBrokerName(rr.ResourceName, b.Configs.NodeID, "expected %d or empty string, but received %s"); err != nil {
 			return nil, err
 		}
-		return configs.DescribeBroker(b.Live.Current()), nil
+		entries := configs.DescribeBroker(b.Live.Current())
+		if a := b.Configs.Authorizer; a != nil && slices.Contains(rr.ConfigNames, configs.AllowEveryone) {
+			entries = append(entries, configs.Entry{
+				Name: configs.AllowEveryone, Value: new(strconv.FormatBool(a.Open)),
+				Source: configs.SourceStaticBroker, Type: configs.Boolean, ReadOnly: true,
+			})
+		}
+		return entries, nil
 	case metadata.ResourceBrokerLogger:
 		if rr.ResourceName == "" {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Broker id must not be empty")
