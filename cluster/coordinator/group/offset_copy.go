@@ -41,10 +41,11 @@ type CopiedOffset struct {
 // Copied is the result of a Copy.
 type Copied struct {
 	Code protocol.ErrorCode `json:"code,omitempty"`
-	// Own means that the group keeps a different offset of its own. Behind means that such an offset is
-	// lower than the source's, and that no member reads the topic here.
+	// Own means that the group keeps a different offset of its own. Behind and Ahead mean that such an offset is
+	// lower or higher than the source's, and that no member reads the topic here.
 	Own    bool `json:"own,omitempty"`
 	Behind bool `json:"behind,omitempty"`
+	Ahead  bool `json:"ahead,omitempty"`
 }
 
 // CopyOffsets stores the offsets in topics that are being mirrored. done is called once, when they are committed.
@@ -84,6 +85,7 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 		case old != nil && old.offset == o.Offset && (!old.copied || old.metadata == string(o.Metadata)):
 		case (read || old != nil && !old.copied) && !planted.Is(planted.MirrorOverwritesGroups):
 			result.Own, result.Behind = true, result.Behind || !read && old.offset < o.Offset
+			result.Ahead = result.Ahead || (!read && old.offset > o.Offset)
 		case old != nil && old.copied && old.commitMs > from.ReadMs:
 			result.Code = protocol.UnstableOffsetCommit
 		case old == nil && s.metrics.Bytes.Load() >= s.cfg.MaxBytes/2: // the source's groups must not crowd out local ones
