@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -19,16 +20,17 @@ import (
 // syncACLs makes the copied ACLs equal to those of the source that concern the mirrors or their clients.
 func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, s *survey) error {
 	if !l.Settings.ACLs {
+		s.notice("", "", "any ACLs of the source: --acls copies them")
 		return nil
 	}
 	listed, err := l.source.acls(t)
 	if err != nil {
-		return fmt.Errorf("cannot read the ACLs: %w", err)
+		return fmt.Errorf("cannot read the ACLs: %w (--acls=false does without them)", err)
 	}
 	weight := func(c metadata.ACLChange) int { return chunkBytes/recordsPerChange + c.Bytes() }
-	for _, change.ACLs = range chunks(l.withhold(l.planACLs(listed, s.mirrored), s), chunkBytes, weight) {
+	for _, change.ACLs = range chunks(l.withhold(l.planACLs(listed, s), s), chunkBytes, weight) {
 		if _, err := l.m.change(t, &change); err != nil {
-			return fmt.Errorf("cannot copy the ACLs: %w", err)
+			return fmt.Errorf("cannot copy the ACLs: %w (--acls=false does without them)", err)
 		}
 	}
 	return nil
@@ -36,13 +38,24 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, s *survey) e
 
 func restricts(c metadata.ACLChange) bool { return c.Remove != (c.Permission == acl.Deny) }
 
-// planACLs returns the changes in an order that never allows more than the state before or after them. topics is sorted.
-func (l *link) planACLs(listed map[acl.Binding]bool, topics []string) []metadata.ACLChange {
+// planACLs returns the changes in an order that never allows more than the state before or after them.
+// It names the resources whose ACLs it leaves out.
+func (l *link) planACLs(listed map[acl.Binding]bool, s *survey) []metadata.ACLChange {
 	var changes []metadata.ACLChange
-	image := l.m.image()
-	for b := range listed {
-		if l.concerns(&b, topics) && !image.ACLs().Has(b) {
+	var local []string
+	image, named := l.m.image(), map[operations.Reason]bool{}
+	for t := range image.Topics() {
+		local = append(local, t.Name)
+	}
+	for _, b := range slices.SortedFunc(maps.Keys(listed), acl.Binding.Compare) {
+		if image.ACLs().Has(b) {
+			continue
+		}
+		if l.concerns(&b, s.mirrored, local) {
 			changes = append(changes, metadata.ACLChange{Binding: b})
+		} else if r := omittedACL(&b); !named[r] {
+			named[r] = true
+			s.unselected.Add(r)
 		}
 	}
 	for id, b := range image.ACLs().All() {
@@ -57,13 +70,24 @@ func (l *link) planACLs(listed map[acl.Binding]bool, topics []string) []metadata
 	return changes
 }
 
+// omittedACL names the resource of an ACL on topics or groups.
+func omittedACL(b *acl.Binding) operations.Reason {
+	reason := fmt.Sprintf("%s ACLs on this name, which the link does not follow: add them here if they are needed", b.Pattern)
+	if b.Resource == acl.Group {
+		return operations.Reason{Group: b.Name, Reason: reason}
+	}
+	return operations.Reason{Topic: b.Name, Reason: reason}
+}
+
 // concerns reports whether clients of the mirrors may need an ACL. Any that denies may narrow a wildcard that allows.
-func (l *link) concerns(b *acl.Binding, topics []string) bool {
+// Both lists of topics are sorted.
+func (l *link) concerns(b *acl.Binding, mirrored, local []string) bool {
 	switch {
 	case b.Permission == acl.Deny:
 		return true
 	case b.Resource == acl.Topic:
-		return covers(b, topics)
+		forFutureTopic := l.selects.topic(b.Name) && !covers(b, local)
+		return covers(b, mirrored) || forFutureTopic
 	case b.Resource == acl.Group:
 		return b.Pattern == acl.Prefixed || b.Name == "*" || l.selects.group(b.Name)
 	}
@@ -97,7 +121,7 @@ func (l *link) withhold(changes []metadata.ACLChange, s *survey) []metadata.ACLC
 		default:
 			return false
 		}
-		s.notices = append(s.notices, operations.Reason{Reason: what})
+		s.notice("", "", what)
 		return true
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"kserver/cluster/metadata"
@@ -148,7 +149,7 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 	if err := trial.probe(t); err != nil {
 		return nil, err
 	}
-	found, err := trial.syncTopics(t, true)
+	found, err := trial.try(t)
 	if err == nil && m.now().After(deadline) {
 		err = errTimeout
 	}
@@ -158,7 +159,24 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 	if l := m.find(req.Name); err == nil && !req.ValidateOnly && l != nil && l.State == operations.LinkActive {
 		l.awaitMirrors(t, found.mirrored)
 	}
-	return &operations.LinkAltered{Topics: found.mirrored, NotCopied: listOf(found.faults, found.notices)}, err
+	return &operations.LinkAltered{Topics: found.mirrored, NotCopied: found.list()}, err
+}
+
+// try finds what a link would copy and omit. If it fails for a missing permission, its error names the other missing ones too.
+func (l *link) try(t *serial.Task) (survey, error) {
+	groups, err := l.takeSnapshot(t, nil, false) // this also tries the address that each broker advertises
+	if err != nil {
+		return survey{}, err
+	}
+	found, err := l.syncTopics(t, true)
+	if found.omissions = merge(groups.omissions, found.omissions); !groups.hidden && !isStop(err) {
+		return found, err
+	}
+	if err != nil {
+		found.fault("", "", err)
+	}
+	lines := strings.Join(operations.Summarize(listOf(found.faults, found.notices)), "\n  ")
+	return found, protocol.Errorf(protocol.InvalidRequest, "The link's user lacks permissions. Not copied:\n  %s", lines)
 }
 
 // awaitMirrors waits briefly for new mirrors. A client that came before them could create ordinary topics in their place.
@@ -184,12 +202,6 @@ func (l *link) probe(t *serial.Task) error {
 		return errors.New("the source is this cluster")
 	}
 	l.SourceCluster = cmp.Or(l.SourceCluster, c.clusterID)
-	if _, err := l.source.groups(t, l.selects.group); err != nil { // this also tries the address that each broker advertises
-		return err
-	}
-	if err := l.checkGroupsVisible(t); err != nil {
-		return err
-	}
 	brokers := l.m.activeBrokers()
 	return serial.Each(t, len(brokers), brokers, func(t *serial.Task, id int32) error {
 		if _, err := l.m.askBroker(t, id, &NodeRequest{Probe: &l.Link}); err != nil {

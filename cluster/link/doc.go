@@ -19,8 +19,10 @@
 //     repeats work instead of skipping it. They never replace what a group has committed here (group.Copy).
 //  6. What the source does not show may be hidden, so it is never deleted here. The exception is the list of ACLs,
 //     which a source gives whole or not at all.
+//  7. What the source has is current here, or is named as an omission. A status, a trial and a promotion find omissions with the
+//     same functions, and a failover repeats those of the status.
 //
-// cursor.go has rules 1 to 4, groups.go rule 5, and topics.go and acls.go rule 6.
+// cursor.go has rules 1 to 4, groups.go rule 5, topics.go and acls.go rule 6, and omissions.go rule 7.
 //
 // # Promotion
 //

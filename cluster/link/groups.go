@@ -23,8 +23,8 @@ type snapshot struct {
 	mirrors map[string]*mirror
 	groups  []*sourceGroup // only those with offsets
 	ends    offsets
-	// behind names the groups for which group.Copied.Behind holds.
-	behind []string
+	// hidden means that errHiddenGroups is among the faults.
+	hidden bool
 }
 
 func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *snapshot, err error) {
@@ -32,22 +32,21 @@ func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *
 	for _, m := range mirrors {
 		s.mirrors[m.Name] = m
 	}
-	if len(mirrors) == 0 {
-		return s, nil
+	if s.hidden, err = l.hidesGroups(t); err != nil {
+		return nil, err
+	} else if s.hidden {
+		s.fault("", "", errHiddenGroups)
 	}
-	if s.groups, err = l.source.groups(t, l.selects.group); err != nil {
+	listed, err := l.source.groups(t, l.selects, &s.omissions)
+	if err != nil {
 		return nil, err
 	}
 	total := 0
-	err = serial.Each(t, groupsAtOnce, s.groups, func(t *serial.Task, g *sourceGroup) error {
+	err = serial.Each(t, groupsAtOnce, listed, func(t *serial.Task, g *sourceGroup) error {
 		if g.share {
-			s.notices = append(s.notices, operations.Reason{Group: g.name, Reason: "the state of a share group is not copied"})
 			return nil
 		}
-		bytes, fault, err := l.source.readOffsets(t, g, s.mirrors, stable)
-		if fault != nil {
-			s.faults = append(s.faults, operations.Reason{Group: g.name, Reason: sentence(fault)})
-		}
+		bytes, err := l.source.readOffsets(t, g, s.mirrors, stable)
 		if total += bytes; total > maxGroupBytes {
 			return errManyGroups
 		}
@@ -56,7 +55,16 @@ func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *
 	if err != nil {
 		return nil, err
 	}
-	s.groups = slices.DeleteFunc(s.groups, func(g *sourceGroup) bool { return len(g.offsets) == 0 })
+	for _, g := range distinct(listed) {
+		switch {
+		case g.share:
+			s.notice("", g.name, "the state of a share group is not copied")
+		case g.fault != nil:
+			s.fault("", g.name, g.fault)
+		case len(g.offsets) > 0:
+			s.groups = append(s.groups, g)
+		}
+	}
 	if s.ends, err = l.source.ends(t, mirrors); err != nil {
 		return nil, err
 	}
@@ -86,8 +94,11 @@ func (l *link) reaches(v *view, s *snapshot) (bool, error) {
 	return true, nil
 }
 
-// copyOffsets passes the offsets of a snapshot to the local group coordinators, and adds their objections to it.
+// copyOffsets passes the offsets of a snapshot to the local group coordinators, and adds to it the groups that differ here.
 func (l *link) copyOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bool) error {
+	if err := l.noteLeftovers(t, s); err != nil {
+		s.conflict("", "older copies of group offsets are unknown: "+sentence(err))
+	}
 	if len(s.groups) == 0 {
 		return nil
 	}
@@ -100,7 +111,14 @@ func (l *link) copyOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bo
 	for _, m := range l.stillIn(s) {
 		mirrors[m.Name] = m
 	}
+	beforeStart := func(o group.CopiedOffset) bool {
+		m := mirrors[o.Topic]
+		return m != nil && m.StartMs != 0 && int(o.Partition) < len(m.Partitions) && o.Offset < v.of(m, int(o.Partition)).Start
+	}
 	for _, g := range s.groups {
+		if slices.ContainsFunc(g.offsets, beforeStart) {
+			s.conflict(g.name, "it has not read the records before --start-time: let it, or leave it out with --exclude-groups")
+		}
 		broker := topic.Partitions[protocol.CoordinatorPartition(g.name, int32(len(topic.Partitions)))].Leader
 		for _, run := range chunks(v.within(mirrors, g.offsets), chunkBytes, offsetBytes) {
 			c := &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly}
@@ -146,16 +164,18 @@ func (v *view) within(mirrors map[string]*mirror, offsets []group.CopiedOffset) 
 }
 
 func (s *snapshot) note(name string, result group.Copied) {
+	const advice = ": delete the group here, or keep them with --exclude-groups"
 	switch {
 	case result.Code == protocol.PolicyViolation:
-		s.faults = append(s.faults, operations.Reason{Group: name, Reason: "copies may use only half of group.coordinator.max.bytes"})
+		s.fault("", name, errors.New("copies may use only half of group.coordinator.max.bytes: raise it, or select fewer groups"))
 	case result.Code != protocol.None:
-		s.faults = append(s.faults, operations.Reason{Group: name, Reason: fmt.Sprint("its coordinator here responds with ", result.Code)})
+		s.fault("", name, fmt.Errorf("its coordinator here responds with %s", result.Code))
+	case result.Ahead:
+		s.conflict(name, "it would skip records, because it has later offsets of its own on this cluster"+advice)
+	case result.Behind:
+		s.conflict(name, "it has older offsets of its own on this cluster"+advice)
 	case result.Own:
-		s.notices = append(s.notices, operations.Reason{Group: name, Reason: "it has consumed on this cluster, and keeps its own offsets"})
-	}
-	if result.Behind {
-		s.behind = append(s.behind, name)
+		s.notice("", name, "it has consumed on this cluster, and keeps its own offsets")
 	}
 }
 
@@ -178,9 +198,8 @@ func (m *Manager) storeOffsets(t *serial.Task, copies []*group.Copy) (results []
 }
 
 // noteLeftovers names the groups that have copied offsets in a topic, but none in a snapshot. They may have been deleted at the
-// source in order to start again, or have expired, or be hidden, so the operator must decide.
+// source in order to start again, or have expired, or be hidden or excluded, so the operator must decide.
 func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
-	const reason = "the source no longer shows its offsets, so it keeps an older copy: reset them here to start again"
 	shown, brokers := map[group.Reading]bool{}, l.m.activeBrokers()
 	for _, g := range s.groups {
 		for _, o := range g.offsets {
@@ -190,8 +209,11 @@ func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
 	return serial.Each(t, len(brokers), brokers, func(t *serial.Task, id int32) error {
 		resp, err := l.m.askBroker(t, id, &NodeRequest{Copies: slices.Sorted(maps.Keys(s.mirrors))})
 		for i := 0; err == nil && i < len(resp.Copies); i++ {
-			if r := resp.Copies[i]; !shown[r] && l.selects.group(r.Group) {
-				s.notices = append(s.notices, operations.Reason{Topic: r.Topic, Group: r.Group, Reason: reason})
+			if r := resp.Copies[i]; !l.selects.group(r.Group) {
+				s.notice(r.Topic, r.Group, "it is no longer selected, so it keeps an older copy of its offsets: reset them before it moves")
+			} else if !shown[r] {
+				s.notice(r.Topic, r.Group,
+					"the source no longer shows its offsets, so it keeps an older copy: reset them here to start again")
 			}
 		}
 		return err

@@ -39,14 +39,17 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 	}
 	p, change := &promotion{l: l, req: req, only: only}, &metadata.LinkChange{Link: l.Link, ValidateOnly: req.ValidateOnly}
 	mirrors, ends := p.mirrors(), len(only) == 0 && l.State != operations.LinkEnded
+	result := &operations.LinkAltered{}
 	if req.Action == operations.LinkPromote && (len(mirrors) > 0 || ends) {
 		if mirrors, err = p.prove(t); err != nil {
-			p.faults = append(p.faults, operations.Reason{Reason: sentence(err)})
+			p.fault("", "", err)
 		}
+		result.Obstacles, result.NotCopied = listOf(p.faults, p.conflicts), concat(listOf(p.notices), p.unselected)
+	} else {
+		result.NotCopied = l.status(l.gather(t), false).NotCopied
 	}
-	result := &operations.LinkAltered{Obstacles: listOf(p.faults), NotCopied: listOf(p.notices)}
 	switch {
-	case len(p.faults) > 0:
+	case result.Obstacles.Total > 0:
 		return result, nil
 	case l.m.now().After(deadline):
 		return nil, errTimeout
@@ -56,7 +59,8 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 	for _, m := range mirrors {
 		result.Topics = append(result.Topics, m.Name)
 		change.Steps = append(change.Steps, metadata.MirrorStep{
-			Topic: m.ID, To: operations.MirrorStopping, Partitions: len(m.Partitions), Failover: req.Action == operations.LinkFailover,
+			Topic: m.ID, To: operations.MirrorStopping, Partitions: len(m.Partitions),
+			Failover: req.Action == operations.LinkFailover || l.excluded(m),
 		})
 	}
 	for _, m := range l.mirrors {
@@ -80,7 +84,7 @@ func (p *promotion) object(topic, group, format string, args ...any) {
 }
 
 // prove reads the source twice. If nothing has changed and the mirrors have it all, it copies the group offsets for the
-// last time. Otherwise it notes the faults. It returns the mirrors that it has checked.
+// last time. Otherwise it notes the faults. It returns the mirrors that it has checked, and the excluded ones.
 func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	if p.l.State != operations.LinkActive {
 		return nil, stopf("the link is paused: resume it first")
@@ -106,31 +110,30 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 			p.notices = append(p.notices, operations.Reason{Topic: m.Name, Reason: "it may lack records: run kserver link verify"})
 		}
 		if _, more := after.ends.errs[m.partition(len(m.Partitions))]; more {
-			p.object(m.Name, "", "it has new partitions at the source")
+			p.object(m.Name, "", "it has new partitions at the source: try again")
 		}
 	}
-	if p.checkGroups(t, v, before, after); len(p.faults) == 0 {
-		err = cmp.Or(p.l.noteLeftovers(t, after), p.l.copyOffsets(t, v, after, p.req.ValidateOnly))
-	}
-	for _, name := range after.behind {
-		p.object("", name, "it has older offsets of its own on this cluster: delete the group here, or keep them with --exclude-groups")
-	}
-	p.faults, p.notices = append(p.faults, after.faults...), append(p.notices, after.notices...)
-	return mirrors, err
+	p.checkGroups(t, before, after)
+	err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly || len(p.faults) > 0)
+	p.omissions = merge(p.l.missingRecords(v), merge(p.omissions, after.omissions))
+	return append(mirrors, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return !p.l.excluded(m) })...), err
 }
 
 // observe brings the topics up to date, and takes a snapshot.
 func (p *promotion) observe(t *serial.Task) (*snapshot, error) {
 	found, err := p.l.syncTopics(t, false)
-	if err == nil {
-		err = p.l.checkGroupsVisible(t)
-	}
 	if err != nil {
 		return nil, err
 	}
-	other := func(r operations.Reason) bool { return r.Topic != "" && !p.selects(r.Topic) }
-	p.faults, p.notices = slices.DeleteFunc(found.faults, other), slices.DeleteFunc(found.notices, other)
-	return p.l.takeSnapshot(t, p.mirrors(), true)
+	p.omissions = omissions{notices: found.notices, unselected: found.unselected}
+	for _, r := range found.faults {
+		if r.Topic == "" || (p.selects(r.Topic) && !p.l.selects.excludes(r.Topic)) {
+			p.faults = append(p.faults, r)
+		} else {
+			p.notices = append(p.notices, r)
+		}
+	}
+	return p.l.takeSnapshot(t, slices.DeleteFunc(p.mirrors(), p.l.excluded), true)
 }
 
 func (p *promotion) checkPartition(own progress, key operations.Partition, before, after *snapshot) error {
@@ -144,17 +147,17 @@ func (p *promotion) checkPartition(own progress, key operations.Partition, befor
 	case first != end || own.End > end:
 		return stopf("the source still gets records: stop its producers")
 	case own.ContactMs < 0 || own.ContactMs > p.l.m.now().UnixMilli()-before.readMs:
-		return stopf("the mirror's leader has not heard from the source lately")
+		return stopf("the mirror's leader has not heard from the source lately: try again")
 	case own.End < end:
-		return stopf("the mirror lags by %d records", end-own.End)
+		return stopf("the mirror lags by %d records: let it catch up", end-own.End)
 	case own.OpenTxns > 0:
 		return stopf("a transaction is open at the source: let it end")
 	}
 	return nil
 }
 
-// checkGroups objects to the groups that may still commit a higher offset at the source, or need records that only it has.
-func (p *promotion) checkGroups(t *serial.Task, v *view, before, after *snapshot) {
+// checkGroups objects to the groups that may still commit a higher offset at the source.
+func (p *promotion) checkGroups(t *serial.Task, before, after *snapshot) {
 	earlier := map[string][]group.CopiedOffset{}
 	for _, g := range before.groups {
 		earlier[g.name] = g.offsets
@@ -162,18 +165,12 @@ func (p *promotion) checkGroups(t *serial.Task, v *view, before, after *snapshot
 	unread := func(o group.CopiedOffset) bool {
 		return o.Offset < after.ends.values[operations.Partition{Topic: o.Topic, Index: o.Partition}]
 	}
-	leftOut := func(o group.CopiedOffset) bool {
-		m := after.mirrors[o.Topic]
-		return m.StartMs != 0 && int(o.Partition) < len(m.Partitions) && o.Offset < v.of(m, int(o.Partition)).Start
-	}
 	_ = serial.Each(t, groupsAtOnce, after.groups, func(t *serial.Task, g *sourceGroup) error {
 		switch active := p.l.source.hasMembers(t, g); {
 		case !reflect.DeepEqual(earlier[g.name], g.offsets) || active && slices.ContainsFunc(g.offsets, unread):
 			p.object("", g.name, "it still consumes at the source: stop its consumers, or leave it out with --exclude-groups")
-		case slices.ContainsFunc(g.offsets, leftOut):
-			p.object("", g.name, "it has not read the records before --start-time: let it, or leave it out with --exclude-groups")
 		case active:
-			p.notices = append(p.notices, operations.Reason{Group: g.name, Reason: "its consumers at the source will get no new records"})
+			p.notice("", g.name, "its consumers at the source will get no new records")
 		}
 		delete(earlier, g.name)
 		return nil

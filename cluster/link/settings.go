@@ -36,6 +36,14 @@ func (p patterns) match(name string) bool {
 	return slices.ContainsFunc(p, func(re *regexp.Regexp) bool { return slices.Equal(re.FindStringIndex(name), []int{0, len(name)}) })
 }
 
+// without returns the patterns that do not match a name.
+func (p patterns) without(name string) patterns {
+	return slices.DeleteFunc(slices.Clone(p), func(re *regexp.Regexp) bool { return patterns{re}.match(name) })
+}
+
+// providerTopics matches the topics with which a cluster is monitored. Their producers never stop, and never move.
+var providerTopics = regexp.MustCompile(`^(__.*_canary(_state)?|__CruiseControlMetrics|_confluent-(telemetry-)?metrics)$`)
+
 // selection holds the patterns of a link's settings.
 type selection struct{ topics, notTopics, groups, notGroups, skipDeleted patterns }
 
@@ -49,7 +57,14 @@ func newSelection(s *operations.LinkSettings) (_ selection, first error) {
 	return all, first
 }
 
-func (s *selection) topic(name string) bool { return s.topics.match(name) && !s.notTopics.match(name) }
+// topic reports whether a topic gets a mirror. A provider's topic needs a pattern that contains its name.
+func (s *selection) topic(name string) bool {
+	named := slices.ContainsFunc(s.topics, func(re *regexp.Regexp) bool { return strings.Contains(re.String(), name) })
+	return s.topics.match(name) && !s.excludes(name) && (named || !providerTopics.MatchString(name))
+}
+
+// excludes reports whether the operator does without a topic. A mirror that exists keeps copying, but cannot prevent a promotion.
+func (s *selection) excludes(topic string) bool { return s.notTopics.match(topic) }
 
 func (s *selection) group(name string) bool {
 	return (len(s.groups) == 0 || s.groups.match(name)) && !s.notGroups.match(name)

@@ -3,6 +3,8 @@ package link
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -11,6 +13,7 @@ import (
 	"kserver/cluster/coordinator/group"
 	"kserver/internal/serial"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 const (
@@ -21,7 +24,12 @@ const (
 	entryBytes = 100
 )
 
-var errManyGroups = errors.New("the source has too many groups or offsets: select fewer with --groups")
+var (
+	errManyGroups      = errors.New("the source has too many groups or offsets: select fewer with --groups")
+	errTwoCoordinators = errors.New("two brokers of the source give different offsets for it: try again when they agree")
+
+	errHiddenGroups = stopf("the source may hide groups from the link's user: allow it Describe on all groups, or name them with --groups")
+)
 
 // sourceGroup is a group of the source.
 type sourceGroup struct {
@@ -31,21 +39,25 @@ type sourceGroup struct {
 	share  bool
 	// offsets is sorted by topic and partition.
 	offsets []group.CopiedOffset
+	// fault says why the offsets are unknown.
+	fault error
 }
 
-// groups lists the selected groups, by name. It never asks for a coordinator, because that may create a topic.
-func (s *source) groups(t *serial.Task, selects func(string) bool) (groups []*sourceGroup, _ error) {
-	bytes := 0
+// groups lists the selected groups, by name, and adds the others to o. A group occurs once for each broker that lists it.
+// It never asks for a coordinator, because that may create a topic.
+func (s *source) groups(t *serial.Task, selects selection, o *omissions) (groups []*sourceGroup, _ error) {
+	bytes, unmatched := 0, slices.Concat(selects.groups, selects.notGroups)
 	for _, id := range s.brokerIDs() {
 		resp, err := ask[*kmsg.ListGroupsResponse](t, s, channel{id, groupsClass}, kmsg.NewPtrListGroupsRequest())
-		if err == nil {
-			err = refusal(resp.ErrorCode, "Describe on the groups")
-		}
 		if err != nil {
 			return nil, err
 		}
+		if err := refusal(resp.ErrorCode, "Describe on the groups"); err != nil {
+			o.fault("", "", fmt.Errorf("the groups of broker %d are unknown: %w", id, err))
+		}
 		for _, g := range resp.Groups {
-			if !selects(g.Group) {
+			if unmatched = unmatched.without(g.Group); !selects.group(g.Group) {
+				o.unselected.Add(operations.Reason{Group: g.Group, Reason: "it is excluded, or --groups does not name it"})
 				continue
 			}
 			if bytes += entryBytes + len(g.Group) + len(g.GroupState); bytes > maxGroupBytes {
@@ -54,18 +66,40 @@ func (s *source) groups(t *serial.Task, selects func(string) bool) (groups []*so
 			groups = append(groups, &sourceGroup{name: g.Group, broker: id, state: g.GroupState, share: g.ProtocolType == "share"})
 		}
 	}
+	for _, re := range unmatched {
+		o.notice("", "", "the link's user sees no group at the source that matches "+re.String()+
+			": correct the pattern, or allow Describe on the group")
+	}
 	slices.SortStableFunc(groups, func(a, b *sourceGroup) int { return strings.Compare(a.name, b.name) })
 	return groups, nil
 }
 
+// distinct keeps one entry for each of the sorted groups. A former coordinator may still list a group, and refuse its offsets.
+func distinct(groups []*sourceGroup) (kept []*sourceGroup) {
+	for _, g := range groups {
+		if len(kept) == 0 || kept[len(kept)-1].name != g.name {
+			kept = append(kept, g)
+			continue
+		}
+		switch first := kept[len(kept)-1]; {
+		case g.fault != nil || errors.Is(first.fault, errTwoCoordinators):
+		case first.fault == nil && !reflect.DeepEqual(first.offsets, g.offsets):
+			first.offsets, first.fault = nil, errTwoCoordinators
+		case first.fault != nil || strings.EqualFold(first.state, "Empty"): // members on either broker count
+			*first = *g
+		}
+	}
+	return kept
+}
+
 // readOffsets fills in a group's offsets in the given topics, and returns their size. With stable, an offset that waits
 // for a transaction is a fault of the group. err concerns the whole broker.
-func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*mirror, stable bool) (bytes int, fault, err error) {
+func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*mirror, stable bool) (bytes int, err error) {
 	const lastForOneGroup = 7
 	req := &kmsg.OffsetFetchRequest{Version: lastForOneGroup, Group: g.name, RequireStable: stable}
 	r, err := s.exchange(t, channel{g.broker, groupsClass}, req, askTimeout, nil)
 	if err != nil {
-		return 0, nil, err
+		return 0, err
 	}
 	resp := r.(*kmsg.OffsetFetchResponse)
 	code := resp.ErrorCode
@@ -82,10 +116,10 @@ func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*
 	slices.SortFunc(g.offsets, func(a, b group.CopiedOffset) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	if code != 0 {
+	if g.fault = refusal(code, "Describe on the group"); g.fault != nil {
 		g.offsets = nil
 	}
-	return bytes, refusal(code, "Describe on the group"), nil
+	return bytes, nil
 }
 
 func offsetBytes(o group.CopiedOffset) int { return entryBytes + len(o.Topic) + 2*len(o.Metadata) }
@@ -109,25 +143,16 @@ func (s *source) hasMembers(t *serial.Task, g *sourceGroup) bool {
 	return !strings.EqualFold(g.state, "Empty")
 }
 
-// checkGroupsVisible fails if groups may be missing from the source's lists, which silently leave out those that the user
-// may not describe and those without a coordinator.
-func (l *link) checkGroupsVisible(t *serial.Task) error {
+// hidesGroups reports whether the link is to copy all groups, and its user may not describe all. Lists silently leave those out.
+func (l *link) hidesGroups(t *serial.Task) (bool, error) {
 	const anyGroup = "kserver.link.any.group"
-	s := l.source
-	c, err := s.catalog(t, []string{protocol.ConsumerOffsetsTopic}, false)
-	if err != nil {
-		return err
-	}
-	if topic := c.topics[protocol.ConsumerOffsetsTopic]; topic != nil &&
-		slices.ContainsFunc(topic.leaders, func(l leader) bool { return l.broker < 0 }) {
-		return errors.New("some groups have no coordinator at the source")
-	}
 	if len(l.Settings.Groups) > 0 || !l.selects.group(anyGroup) {
-		return nil
+		return false, nil
 	}
-	described, err := s.describeGroup(t, s.brokerIDs()[0], anyGroup)
-	if err == nil && protocol.ErrorCode(described.ErrorCode) == protocol.GroupAuthorizationFailed {
-		return errors.New("the source may hide groups from the link's user: allow it Describe on all groups, or name them with --groups")
+	ids := l.source.brokerIDs()
+	if len(ids) == 0 {
+		return false, errors.New("the brokers of the source are unknown")
 	}
-	return err
+	described, err := l.source.describeGroup(t, ids[0], anyGroup)
+	return err == nil && protocol.ErrorCode(described.ErrorCode) == protocol.GroupAuthorizationFailed, err
 }

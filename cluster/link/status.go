@@ -52,10 +52,14 @@ func (v *view) of(m *mirror, index int) progress {
 
 // status describes the link, with or without the lists of partitions.
 func (l *link) status(v *view, partitions bool) operations.LinkStatus {
-	sync := cmp.Or(v.sync, &syncReport{OffsetsMs: operations.Unknown, Problems: []string{"its coordinator has not reported"}})
+	sync := cmp.Or(v.sync, &syncReport{
+		OffsetsMs: operations.Unknown, Problems: []string{"its coordinator has not reported"},
+		NotCopied: listOf([]operations.Reason{unknownOmissions}),
+	})
 	s := operations.LinkStatus{
 		Name: l.Name, State: l.State, SourceCluster: l.SourceCluster, Settings: l.Settings, Mirrors: []operations.MirrorStatus{},
-		Groups: sync.Groups, OffsetsMs: sync.OffsetsMs, Problems: sync.Problems, NotCopied: sync.NotCopied,
+		Groups: sync.Groups, OffsetsMs: sync.OffsetsMs, Problems: sync.Problems,
+		NotCopied: concat(l.missingRecords(v).list(), sync.NotCopied),
 	}
 	var stopped, waiting, stuck int
 	for _, m := range l.mirrors {

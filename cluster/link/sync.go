@@ -14,6 +14,7 @@ import (
 // syncState is what the coordinator has learned from the source.
 type syncState struct {
 	topics    survey
+	surveyed  bool
 	topicsErr error
 	// pending waits for the mirrors, and stored is the last snapshot that was copied.
 	pending, stored *snapshot
@@ -29,16 +30,6 @@ type syncReport struct {
 	Groups    int                                `json:"groups"`
 	OffsetsMs int64                              `json:"offsets_ms"`
 	Grown     map[string]int64                   `json:"grown"`
-}
-
-// omissions lists what is not copied. Only faults prevent a promotion.
-type omissions struct{ faults, notices []operations.Reason }
-
-func listOf(reasons ...[]operations.Reason) (list operations.List[operations.Reason]) {
-	for _, r := range slices.Concat(reasons...) {
-		list.Add(r)
-	}
-	return list
 }
 
 // keepSyncing is the coordinator's work that needs the source. A large source is asked for at most a fifth of the time.
@@ -75,7 +66,7 @@ func (l *link) readSource(t *serial.Task) {
 	}
 	found, err := l.syncTopics(t, false)
 	if s.topicsErr = err; err == nil {
-		s.topics = found
+		s.topics, s.surveyed = found, true
 	}
 	if s.pending == nil {
 		s.pending, s.groupsErr = l.takeSnapshot(t, l.mirrorsIn(operations.Mirroring), false)
@@ -105,7 +96,7 @@ func (l *link) storePending(t *serial.Task, s *snapshot) {
 
 // watchPromoted looks for producers that still write to the source. The source may be gone by now, which is no problem.
 func (l *link) watchPromoted(t *serial.Task) {
-	promoted := l.mirrorsIn(operations.MirrorPromoted)
+	promoted := slices.DeleteFunc(l.mirrorsIn(operations.MirrorPromoted), l.excluded)
 	if len(promoted) == 0 {
 		l.sync.grown = nil
 		return
@@ -131,10 +122,14 @@ func (l *link) watchPromoted(t *serial.Task) {
 
 func (s *syncState) report(nowMs int64) *syncReport {
 	stored := cmp.Or(s.stored, &snapshot{})
-	r := &syncReport{
-		NotCopied: listOf(s.topics.faults, stored.faults, s.topics.notices, stored.notices),
-		Groups:    len(stored.groups), OffsetsMs: operations.Unknown, Grown: s.grown,
+	found := merge(s.topics.omissions, stored.omissions)
+	switch {
+	case !s.surveyed || s.topicsErr != nil:
+		found.conflicts = append(found.conflicts, unknownOmissions)
+	case s.stored == nil || s.groupsErr != nil:
+		found.conflict("", "the current offsets of the groups")
 	}
+	r := &syncReport{NotCopied: found.list(), Groups: len(stored.groups), OffsetsMs: operations.Unknown, Grown: s.grown}
 	if s.stored != nil {
 		r.OffsetsMs = max(0, nowMs-stored.readMs)
 	}
@@ -143,7 +138,7 @@ func (s *syncState) report(nowMs int64) *syncReport {
 	} else if s.groupsErr != nil {
 		r.Problems = append(r.Problems, "the group offsets are not copied: "+sentence(s.groupsErr))
 	}
-	if len(s.topics.faults)+len(stored.faults) > 0 {
+	if len(found.faults) > 0 {
 		r.Problems = append(r.Problems, "some of its topics or groups are not copied")
 	}
 	if s.topics.aclsDiffer {

@@ -17,7 +17,11 @@ import (
 // recordsPerChange keeps the work of the controller and the brokers for one change of the metadata short.
 const recordsPerChange = 1000
 
-var errLocalTopic = errors.New("this cluster has a topic of that name: leave it out with --exclude-topics, or delete it if unneeded")
+var (
+	errLocalTopic    = errors.New("this cluster has a topic of that name: leave it out with --exclude-topics, or delete it if unneeded")
+	errPromotedOnce  = errors.New("it was promoted and then deleted here: leave it out with --exclude-topics; another link can copy it")
+	errNoCoordinator = errors.New("some groups have no coordinator at the source: repair it, or do without them by kserver link failover")
+)
 
 // survey is the result of comparing the source's topics with the mirrors.
 type survey struct {
@@ -28,10 +32,6 @@ type survey struct {
 	aclsDiffer bool
 }
 
-func (s *survey) omit(topic string, err error) {
-	s.faults = append(s.faults, operations.Reason{Topic: topic, Reason: sentence(err)})
-}
-
 // syncTopics copies the ACLs, and then new topics, partitions and settings.
 func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 	change := metadata.LinkChange{Link: l.Link, Write: validateOnly, ValidateOnly: validateOnly}
@@ -40,8 +40,9 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 		return survey{}, err
 	}
 	s := l.survey(c)
-	if err := l.syncACLs(t, change, &s); err != nil {
-		return s, err
+	aclErr := l.syncACLs(t, change, &s)
+	if aclErr != nil && !validateOnly { // a trial goes on, to find all missing permissions
+		return s, aclErr
 	}
 	wanted, err := l.planTopics(t, c, &s)
 	if err != nil {
@@ -59,14 +60,16 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 		omitted[r.Topic] = true
 	}
 	s.mirrored = slices.DeleteFunc(s.mirrored, func(name string) bool { return omitted[name] })
-	return s, nil
+	return s, aclErr
 }
 
 // survey sorts the source's topics by what the link does with them.
 func (l *link) survey(c *catalog) (s survey) {
 	image, names := l.m.image(), slices.Sorted(maps.Keys(c.topics))
 	promoted := image.PromotedBy(&l.Link)
+	unmatched := slices.Concat(l.selects.topics, l.selects.notTopics, l.selects.skipDeleted)
 	for _, name := range names {
+		unmatched = unmatched.without(name)
 		var m metadata.Mirror
 		local, exists := image.Topic(name)
 		if exists {
@@ -77,21 +80,30 @@ func (l *link) survey(c *catalog) (s survey) {
 			if m.State == operations.Mirroring && err == nil { // its leaders report the error
 				s.mirrored = append(s.mirrored, name)
 			}
-		case !l.selects.topic(name) || promoted.Has(name) || c.topics[name].internal || protocol.IsInternalTopic(name):
+		case name == protocol.ConsumerOffsetsTopic: // the lists of groups silently lack those of an offline partition
+			if slices.ContainsFunc(c.topics[name].leaders, func(l leader) bool { return l.broker < 0 }) {
+				s.fault("", "", errNoCoordinator)
+			}
+		case protocol.IsInternalTopic(name):
 		case name == protocol.SchemasTopic:
-			s.notices = append(s.notices, operations.Reason{Topic: name, Reason: "copy schemas with kserver schema import"})
+			s.notice(name, "", "copy schemas with kserver schema import")
+		case c.topics[name].internal:
+			s.notice(name, "", "it is internal to the source")
+		case !l.selects.topic(name):
+			s.unselected.Add(operations.Reason{Topic: name, Reason: "it is excluded, or --topics does not name it"})
+		case promoted.Has(name): // a new mirror would block an application that has moved here, and recreates its topic
+			s.fault(name, "", errPromotedOnce)
 		case exists && (!l.Settings.Failback || m.ReadOnly()):
-			s.omit(name, errLocalTopic)
+			s.fault(name, "", errLocalTopic)
 		default:
 			s.mirrored, s.fresh = append(s.mirrored, name), append(s.fresh, name)
 		}
 	}
-	for i, re := range l.selects.topics {
-		if !slices.ContainsFunc(names, l.selects.topics[i:i+1].match) {
-			reason := "the link's user sees no topic at the source that matches " + re.String()
-			s.notices = append(s.notices, operations.Reason{Reason: reason})
-		}
+	for _, re := range unmatched {
+		s.notice("", "", "the link's user sees no topic at the source that matches "+re.String()+
+			": correct the pattern, or allow Read and DescribeConfigs on the topic")
 	}
+	s.notice("", "", "users, quotas, transactional ids, settings of groups, and whatever the source hides from the link's user")
 	return s
 }
 
@@ -116,13 +128,16 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey) (wanted []metad
 			want.LeaderEpoch = max(want.LeaderEpoch, leader.epoch)
 		}
 		want.Configs, err = settings.get(name)
+		if theirs.err != nil && isStop(err) { // two permissions are missing
+			s.fault(name, "", err)
+		}
 		local, exists := l.m.image().Topic(name)
 		_, fresh := slices.BinarySearch(s.fresh, name)
 		if err = cmp.Or(theirs.err, err); err == nil && exists && fresh {
 			err = returning.adopt(t, local, &want)
 		}
 		if err != nil {
-			s.omit(name, err)
+			s.fault(name, "", err)
 		} else if fresh || exists && differs(local, &want) && !l.stopped(name) {
 			wanted = append(wanted, want)
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -239,6 +240,7 @@ func (l *clusterLink) promote() {
 		}
 		req := operations.AlterLink{Action: action, Topics: pick(w, nil, nil, nil, []string{compactedTopic})}
 		if accepted, outcome := l.alter(req); !accepted || req.Topics != nil {
+			l.keepMovedGroup(outcome)
 			return outcome
 		}
 		return ""
@@ -246,6 +248,14 @@ func (l *clusterLink) promote() {
 	w.expect("the promotion does not complete", l.unpromoted)
 	l.impersonate(partition{topicName, 0})
 	w.await(recoveryTime, crashed)
+}
+
+// keepMovedGroup excludes the moved group, if a refusal advises that. Without a member, it looks like the remains of a trial.
+func (l *clusterLink) keepMovedGroup(refusal string) {
+	if strings.Contains(refusal, "would skip records") {
+		l.settings.ExcludeGroups = []string{l.movedGroup()}
+		l.alter(operations.AlterLink{Action: operations.LinkAlter, Settings: &l.settings})
+	}
 }
 
 // prepareSource stops the source's clients. The operator may be too early, and the mirrors may lack the last records.

@@ -1,7 +1,9 @@
 package operations
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -11,7 +13,8 @@ type LinkSettings struct {
 	// file in cluster.link.config.dir on the brokers, which has the addresses too.
 	Source       []string `json:"source,omitzero"`
 	SourceConfig string   `json:"source_config,omitempty"`
-	// Topics and ExcludeTopics select the topics that get a mirror. A change does not end existing mirrors.
+	// Topics and ExcludeTopics select the topics that get a mirror. A change does not end existing mirrors,
+	// but a promotion cuts an excluded mirror as a failover does.
 	Topics        []string `json:"topics"`
 	ExcludeTopics []string `json:"exclude_topics,omitzero"`
 	// Groups and ExcludeGroups select the groups whose offsets are copied. Without Groups, all are.
@@ -80,6 +83,39 @@ type Reason struct {
 	Topic  string `json:"topic,omitempty"`
 	Group  string `json:"group,omitempty"`
 	Reason string `json:"reason"`
+}
+
+// Summarize returns a line for each reason, after its subject. Of the reasons that end in the same clause, it shows the first
+// few and counts the others.
+func Summarize(reasons List[Reason]) (lines []string) {
+	const shown = 10
+	var endings []string
+	alike := map[string][]string{}
+	for _, r := range reasons.Items {
+		line, clauses := r.Reason, strings.Split(r.Reason, ": ")
+		if r.Topic != "" {
+			line = "topic " + r.Topic + ": " + line
+		}
+		if r.Group != "" {
+			line = "group " + r.Group + ": " + line
+		}
+		ending := clauses[len(clauses)-1]
+		if alike[ending] == nil {
+			endings = append(endings, ending)
+		}
+		alike[ending] = append(alike[ending], line)
+	}
+	for _, ending := range endings {
+		run := alike[ending]
+		if len(run) > shown {
+			run = append(run[:shown], fmt.Sprintf("%d more like these", len(run)-shown))
+		}
+		lines = append(lines, run...)
+	}
+	if more := reasons.Total - len(reasons.Items); more > 0 {
+		lines = append(lines, fmt.Sprintf("%d more, not shown", more))
+	}
+	return lines
 }
 
 // DescribeLinks is the request for the status of links.

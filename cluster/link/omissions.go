@@ -1,0 +1,74 @@
+package link
+
+import (
+	"slices"
+
+	"kserver/protocol/operations"
+)
+
+type reasons = operations.List[operations.Reason]
+
+var unknownOmissions = operations.Reason{Reason: "possibly more than is listed: the present state of the source is unknown"}
+
+// omissions lists what the source has, and this cluster lacks or has in another state. syncTopics finds those of topics and ACLs,
+// takeSnapshot and copyOffsets those of groups, and missingRecords those of mirrors.
+type omissions struct {
+	// faults are problems of the link, and prevent a promotion. conflicts are normal during a trial, and only prevent a promotion.
+	faults, conflicts []operations.Reason
+	// notices prevent nothing.
+	notices []operations.Reason
+	// unselected holds the notices about what the settings leave out, which may be most of a large source.
+	unselected reasons
+}
+
+func (o *omissions) notice(topic, group, reason string) {
+	o.notices = append(o.notices, operations.Reason{Topic: topic, Group: group, Reason: reason})
+}
+
+func (o *omissions) conflict(group, reason string) {
+	o.conflicts = append(o.conflicts, operations.Reason{Group: group, Reason: reason})
+}
+
+func (o *omissions) fault(topic, group string, err error) {
+	o.faults = append(o.faults, operations.Reason{Topic: topic, Group: group, Reason: sentence(err)})
+}
+
+func merge(a, b omissions) omissions {
+	return omissions{
+		slices.Concat(a.faults, b.faults), slices.Concat(a.conflicts, b.conflicts), slices.Concat(a.notices, b.notices),
+		concat(a.unselected, b.unselected),
+	}
+}
+
+// list begins with the most urgent omissions, because a long list loses its end.
+func (o omissions) list() reasons {
+	return concat(listOf(o.faults, o.conflicts, o.notices), o.unselected)
+}
+
+func listOf(parts ...[]operations.Reason) (list reasons) {
+	for _, r := range slices.Concat(parts...) {
+		list.Add(r)
+	}
+	return list
+}
+
+func concat(first, rest reasons) reasons {
+	return reasons{Total: first.Total + rest.Total, Items: listOf(first.Items, rest.Items).Items}
+}
+
+func (l *link) excluded(m *mirror) bool { return l.selects.excludes(m.Name) }
+
+// missingRecords names the mirrors that may lack records even without lag.
+func (l *link) missingRecords(v *view) (o omissions) {
+	for _, m := range l.mirrors {
+		if m.StartMs != 0 {
+			o.notice(m.Name, "", "its records before --start-time")
+		}
+		if l.excluded(m) {
+			o.notice(m.Name, "", "it is excluded, so a promotion cuts its mirror without checks, and later records stay at the source")
+		} else if v.sync != nil && v.sync.Grown[m.Name] > 0 {
+			o.notice(m.Name, "", "the records that the source has past the cut")
+		}
+	}
+	return o
+}
