@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -52,7 +51,8 @@ func newLinkCreateCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Start to mirror topics of another cluster",
-		Long:  "Start to mirror topics of another cluster. Patterns are regular expressions that match a whole name.",
+		Long: "Start to mirror topics of another cluster.\n" +
+			"Patterns are regular expressions that match a whole name. Commas separate patterns.",
 		Example: "  kserver link create prod --source kafka-1:9092 --topics 'orders.*'\n" +
 			"  kserver link create prod --source-config prod.properties --topics '.*' --acls --dry-run",
 		Args:              exactly("name of the link"),
@@ -138,31 +138,14 @@ func changeLink(ctx context.Context, s *session, change operations.AlterLink, do
 		if change.Settings != nil && len(r.Topics) == 0 {
 			r.Note("mirrors no topic now; new topics that match are picked up")
 		} else if change.Settings != nil {
-			r.Note("mirrors %s: %s", count(len(r.Topics), "topic"), strings.Join(r.Topics, ", "))
+			names := operations.List[string]{Total: len(r.Topics), Items: r.Topics}
+			r.Note("mirrors %s: %s", count(len(r.Topics), "topic"), firstNames(names, visible)[0])
 		}
-		for _, reason := range reasonLines(r.NotCopied) {
+		for _, reason := range operations.Summarize(r.NotCopied) {
 			r.Note("not copied: %s", reason)
 		}
 		return printPlan(w, command.Plan{r.PlanPart})
 	})
-}
-
-// reasonLines returns each reason after its subject.
-func reasonLines(reasons operations.List[operations.Reason]) (lines []string) {
-	for _, r := range reasons.Items {
-		line := r.Reason
-		if r.Topic != "" {
-			line = "topic " + r.Topic + ": " + line
-		}
-		if r.Group != "" {
-			line = "group " + r.Group + ": " + line
-		}
-		lines = append(lines, line)
-	}
-	if more := reasons.Total - len(reasons.Items); more > 0 {
-		lines = append(lines, fmt.Sprintf("%d more, not shown", more))
-	}
-	return lines
 }
 
 // checkNoneHidden fails if the user sees only a part of a link.

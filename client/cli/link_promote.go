@@ -38,6 +38,7 @@ func promotionCommand(c *connection, action operations.LinkAction, cmd *cobra.Co
 	topics := cmd.Flags().StringArray("topics", nil, "only mirrors that match this `pattern`; repeatable (default: all, and end the link)")
 	dryRun := dryRunFlag(cmd)
 	check := func([]string) error {
+		*topics = splitPatterns(*topics)
 		_, err := matchWhole(*topics)
 		return err
 	}
@@ -141,9 +142,11 @@ func (p *promotion) addCuts(m operations.MirrorStatus) {
 func (p promotion) refuse(out *output) error {
 	p.Done = "refused"
 	message := "link " + p.Name + ": the promotion is refused, and no topic has changed:"
-	for _, obstacle := range reasonLines(p.Obstacles) {
+	for _, obstacle := range operations.Summarize(p.Obstacles) {
 		message += "\n  " + visible(obstacle)
 	}
+	message += "\nTo do without a topic or group, use kserver link alter with --exclude-topics or --exclude-groups." +
+		"\nTo switch without these checks, use kserver link failover."
 	return errors.Join(out.show(p, func(io.Writer) error { return nil }), client.Failf(client.ExitFailed, "%s", message))
 }
 
@@ -158,7 +161,7 @@ func (p promotion) print(w io.Writer, failover bool) error {
 	if slices.ContainsFunc(p.Cuts, func(c mirrorCut) bool { return c.Aborted > 0 }) {
 		p.Note("a transaction that is aborted in one partition can be committed in another")
 	}
-	for _, reason := range reasonLines(p.NotCopied) {
+	for _, reason := range operations.Summarize(p.NotCopied) {
 		p.Note("not copied: %s", reason)
 	}
 	var rows [][]string

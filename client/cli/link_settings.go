@@ -99,8 +99,8 @@ func (s linkSetting) set(values []string) (err error) {
 	case *string:
 		*field = text
 	case *[]string:
-		*field = values
-		_, err = matchWhole(values)
+		*field = splitPatterns(values)
+		_, err = matchWhole(*field)
 	case *map[string]string:
 		_, *field, err = keyValues("setting", values)
 	case *addressList:
@@ -170,6 +170,26 @@ func linkChanges(before, after operations.LinkSettings) []command.Change {
 		}
 	}
 	return part.Changes
+}
+
+// openRepetition matches a pattern that ends before the comma of a{1,2}.
+var openRepetition = regexp.MustCompile(`\{\d+$`)
+
+// splitPatterns splits lists such as MirrorMaker's at each comma that follows a complete pattern. So a comma within brackets or
+// after a backslash is part of its pattern.
+func splitPatterns(lists []string) (patterns []string) {
+	for _, list := range lists {
+		parts := strings.Split(list, ",")
+		for i, part := range parts {
+			_, err := regexp.Compile(part)
+			if incomplete := err != nil || openRepetition.MatchString(part); incomplete && i+1 < len(parts) {
+				parts[i+1] = part + "," + parts[i+1]
+			} else {
+				patterns = append(patterns, strings.TrimSpace(part))
+			}
+		}
+	}
+	return patterns
 }
 
 // matchWhole compiles patterns that must match a whole name.

@@ -94,7 +94,7 @@ func linkSummary(l operations.LinkStatus) string {
 	if unverified > 0 {
 		line("unverified", count(unverified, "partition")+" continued past offsets that the source no longer has; run kserver link verify")
 	}
-	line("not copied", reasonLines(l.NotCopied)...)
+	line("not copied", operations.Summarize(l.NotCopied)...)
 	return text.String()
 }
 

@@ -43,6 +43,7 @@ be read. Lag and the effects of retention and compaction are only reported.`,
 	topics := cmd.Flags().StringArray("topics", nil, "only the mirrors that match this `pattern`; repeatable")
 	var patterns []*regexp.Regexp
 	check := func([]string) (err error) {
+		*topics = splitPatterns(*topics)
 		patterns, err = matchWhole(*topics)
 		return err
 	}
@@ -51,11 +52,11 @@ be read. Lag and the effects of retention and compaction are only reported.`,
 		if err != nil {
 			return err
 		}
+		for _, reason := range operations.Summarize(l.NotCopied) {
+			s.out.note("not copied: %s", visible(reason))
+		}
 		if l.Mirrors, err = selectMirrors(l, *topics, patterns); err != nil {
 			return err
-		}
-		if n := l.NotCopied.Total; n > 0 {
-			s.out.note("only mirrors are compared; kserver link status lists %s that the link does not copy", count(n, "item"))
 		}
 		verdicts := compareMirrors(s, l)
 		if err := s.signals.Err(); err != nil {

@@ -37,6 +37,8 @@ type oddSource struct {
 	// frame, if not nil, replaces the response to each fetch.
 	frame   []byte
 	fetches []time.Time
+	// edit, if not nil, changes each response.
+	edit func(kmsg.Response)
 }
 
 func (s *oddSource) change(f func()) {
@@ -113,7 +115,7 @@ func (s *oddSource) respond(req kmsg.Request) kmsg.Response {
 		if resp.Version > 2 {
 			return &kmsg.ApiVersionsResponse{ErrorCode: int16(protocol.UnsupportedVersion)}
 		}
-		for key, last := range map[int16]int16{1: 10, 2: 4, 3: 7, 15: 2, 16: 2, 32: 2} {
+		for key, last := range map[int16]int16{1: 10, 2: 4, 3: 7, 9: 5, 15: 2, 16: 2, 32: 2} {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: last})
 		}
 	case *kmsg.MetadataResponse:
@@ -143,6 +145,9 @@ func (s *oddSource) respond(req kmsg.Request) kmsg.Response {
 		}
 		resp.Topics = []kmsg.FetchResponseTopic{{Topic: "orders", Partitions: []kmsg.FetchResponseTopicPartition{p}}}
 		resp.ThrottleMillis, s.fetches = s.throttleMs, append(s.fetches, time.Now())
+	}
+	if s.edit != nil {
+		s.edit(response)
 	}
 	return response
 }
