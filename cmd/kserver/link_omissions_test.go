@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client/cli"
@@ -158,8 +159,7 @@ func TestLinkPassesAGroupListedTwice(t *testing.T) {
 		}
 	})
 	u.run(exitOK, words("link promote prod")...)
-	u.run(exitOK, words("produce orders -v b")...)
-	u.prints("b\n", words("consume orders -n 1 --group billing")...)
+	u.contains(exitOK, "group describe billing", "orders 0 1 1")
 }
 
 func TestLinkPassesAnOfflineCoordinator(t *testing.T) {
@@ -180,4 +180,24 @@ func TestLinkPassesAnOfflineCoordinator(t *testing.T) {
 	u.awaitMirrored(1)
 	u.namesOmissions(exitFailed, "no coordinator", "the groups of broker 0 are unknown")
 	u.run(exitOK, words("link failover prod")...)
+}
+
+func TestLinkPassesConsumersThatMovedFirst(t *testing.T) {
+	t.Parallel()
+	source, address, _ := linkSource(t)
+	source.prints("a\n", words("consume orders -n 1 --group billing")...)
+	own := startBroker(t)
+	u := user{t, []string{cli.EnvBootstrap + "=" + own}}
+	u.run(exitOK, words("link create prod --topics orders --source "+address)...)
+	u.awaitOutput("1 group, as of", words("link status prod")...)
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(own), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+	records := consumer.PollRecords(t.Context(), 1).Records()
+	if err := consumer.CommitRecords(t.Context(), records...); err != nil || len(records) != 1 || records[0].Offset != 1 {
+		t.Fatal(records, err)
+	}
+	u.contains(exitOK, "link promote prod", "group billing: it has consumed on this cluster")
 }
