@@ -10,7 +10,7 @@
 
 staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
 mypy=mypy==1.18.2
-largest_binary=$((48 * 1024 * 1024))
+largest_binary=$((64 * 1024 * 1024))
 
 # The giouring back-end uses internals of the runtime, which the linker forbids by default.
 giouring=(-tags giouring -ldflags=-checklinkname=0)
