@@ -87,15 +87,12 @@ func linkSummary(l operations.LinkStatus) string {
 		line("group offsets", groupOffsetsAge(l.Groups, l.OffsetsMs))
 	}
 	line("problem", l.Problems...)
-	unverified, overtaken := 0, 0
+	overtaken := 0
 	for _, m := range l.Mirrors {
-		unverified, overtaken = unverified+m.Unverified, overtaken+m.Overtaken
+		overtaken += m.Overtaken
 	}
 	if overtaken > 0 {
 		line("overtaken", "the source's retention overtook the first copy in "+count(overtaken, "partition")+"; it went on from the new start")
-	}
-	if unverified > 0 {
-		line("unverified", count(unverified, "partition")+" continued past offsets that the source no longer has; run kserver link verify")
 	}
 	line("not copied", operations.Summarize(l.NotCopied)...)
 	return text.String()

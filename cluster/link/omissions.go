@@ -64,6 +64,9 @@ func (l *link) missingRecords(v *view) (o omissions) {
 		if m.StartMs != 0 {
 			o.notice(m.Name, "", "its records before --start-time")
 		}
+		if l.mirrorStatus(v, m).Unverified > 0 {
+			o.notice(m.Name, "", "it may lack records: it is unverified until kserver link verify finds it equal")
+		}
 		if l.excluded(m) {
 			o.notice(m.Name, "", "it is excluded, so a promotion cuts its mirror without checks, and later records stay at the source")
 		} else if v.sync != nil && v.sync.Grown[m.Name] > 0 {

@@ -106,9 +106,6 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 				break
 			}
 		}
-		if p.l.mirrorStatus(v, m).Unverified > 0 {
-			p.notices = append(p.notices, operations.Reason{Topic: m.Name, Reason: "it may lack records: run kserver link verify"})
-		}
 		if _, more := after.ends.errs[m.partition(len(m.Partitions))]; more {
 			p.object(m.Name, "", "it has new partitions at the source: try again")
 		}
