@@ -2,6 +2,7 @@ package interop
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,20 +10,28 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segmentio/kafka-go"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// cleansOften makes compaction and retention run soon.
+var cleansOften = withSettings(map[string]string{
+	"log.cleaner.backoff.ms": "200", "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0",
+})
 
 // TestLinkClients moves real clients from Apache Kafka to the suite's broker.
 func TestLinkClients(t *testing.T) {
-	kafka := startSite(t, 1, withKafka(t, "4.4.0"))
+	apache := startSite(t, 1, cleansOften, withKafka(t, "4.4.0"))
 	for _, c := range []struct {
 		name string
 		// All topics and groups of the test begin with prefix.
 		test func(t *testing.T, source, target *site, prefix string)
-	}{{"groups", testGroupsMove}, {"streams", testStreamsMove}, {"readers", testReadPromoted}} {
+	}{{"groups", testGroupsMove}, {"streams", testStreamsMove}, {"readers", testReadPromoted}, {"waiting", testWaitAtCut}} {
 		t.Run(c.name, func(t *testing.T) {
-			source := siteAt(t, kafka.addr)
-			source.brokers = kafka.brokers
+			source := siteAt(t, apache.addr)
+			source.brokers = apache.brokers
 			c.test(t, source, siteAt(t, suite.endpoint), uniqueName(t))
 		})
 	}
@@ -135,62 +144,187 @@ func testStreamsMove(t *testing.T, source, target *site, app string) {
 	}
 }
 
-// testReadPromoted reads promoted topics with every client. The producer reset is their first batch, a middle one, the last, or
-// the only one. One log starts far above offset 0.
+// quietRecords is how many records the topics of moveQuiet have, unless they have none.
+const quietRecords = 8
+
+// keyedRecords returns records whose keys all differ.
+func keyedRecords(n int, prefix string) []record {
+	records := plainRecords(0, n, prefix)
+	for i := range records {
+		records[i].Key = records[i].Value
+	}
+	return records
+}
+
+func hourOlder(records ...record) []record {
+	for i := range records {
+		records[i].Timestamp -= time.Hour.Milliseconds()
+	}
+	return records
+}
+
+func (s *site) write(topic string, records []record) []record {
+	return franzProduce(s.t, topic, produceOptions{addr: s.addr, idempotent: true}, records)
+}
+
+// moveQuiet moves each kind of quiet topic once by a promotion and once by a failover. It returns their records and end offsets at
+// the source. Each topic has a group of the same name without lag.
+func moveQuiet(source, target *site, prefix string) (logs map[topicPartition][]record, ends map[topicPartition]int64) {
+	var topics []string
+	create := func(topic string, settings map[string]*string, writes ...[]record) string {
+		source.create(1, settings, topic)
+		for _, records := range writes {
+			source.write(topic, records)
+		}
+		topics = append(topics, topic)
+		return topic
+	}
+	records := hourOlder(keyedRecords(quietRecords, "old")...) // retention can delete them and keep new records
+	outdated := hourOlder(records[0], records[1], records[1])  // the next record rolls their segment
+	for _, name := range []string{prefix + "-promote-", prefix + "-failover-"} {
+		create(name+"idle", nil, records)
+		create(name+"empty", nil)
+		source.trim(create(name+"trimmed", nil, plainRecords(0, 900, "deleted"), records), 900)
+		source.trim(create(name+"emptied", nil, records), quietRecords)
+		compacted := create(name+"compacted", map[string]*string{"cleanup.policy": new("compact"), "segment.ms": new("600000")},
+			outdated, records[2:])
+		source.awaitCompaction(compacted, quietRecords)
+	}
+	logs, ends = source.read(kgo.ReadUncommitted(), topics...), source.offsets(logEnds, topics...)
+	for p, end := range ends {
+		source.await("the commit", func() error {
+			return source.admin.CommitAllOffsets(source.ctx, p.topic, kadm.OffsetsList{{Topic: p.topic, At: end, LeaderEpoch: -1}}.Offsets())
+		})
+	}
+	target.link("create", "--source", source.addr, "--topics", prefix+".*")
+	target.awaitCopy(source, topics...)
+	for p, end := range ends {
+		target.await("the group's offset", func() error {
+			offsets, err := target.admin.FetchOffsets(target.ctx, p.topic)
+			if o, found := offsets.Lookup(p.topic, 0); !found || o.At != end {
+				return errors.Join(err, fmt.Errorf("%s has %v, want %d", p.topic, offsets, end))
+			}
+			return nil
+		})
+	}
+	target.link("promote", "--topics", prefix+"-promote-.*")
+	target.link("failover", "--topics", prefix+"-failover-.*")
+	target.link("delete")
+	return logs, ends
+}
+
+// awaitCompaction waits until partition 0 has at most count records.
+func (s *site) awaitCompaction(topic string, count int32) {
+	conn := newConnAt(s.t, s.addr)
+	s.await("compaction", func() error {
+		var left int32
+		for _, b := range fetchBatches(s.t, conn, topic, 0, 0) {
+			left += b.Count
+		}
+		if left > count {
+			return fmt.Errorf("%s has %d records, want %d", topic, left, count)
+		}
+		return nil
+	})
+}
+
+// testReadPromoted reads promoted topics with every client, before and after the first write. Debezium's schema history and Faust's
+// recovery read until the record before the end offset arrives. Spark's KafkaRDD needs consecutive offsets across the cut.
 func testReadPromoted(t *testing.T, source, target *site, prefix string) {
-	const highStart = 200_000
-	first, middle, last, high, only := prefix+"-first", prefix+"-middle", prefix+"-last", prefix+"-high", prefix+"-only-"
-	readers := slices.DeleteFunc(slices.Clone(matrixClients), func(c matrixClient) bool { return c.read == nil })
-	emptied := []string{first}
-	for _, c := range readers {
-		emptied = append(emptied, only+c.name)
-	}
-	topics, records := append([]string{middle, last, high}, emptied...), matrixRecords()
-	write := func(s *site, topic string, records []record) []record {
-		return franzProduce(t, topic, produceOptions{addr: s.addr, idempotent: true}, records)
-	}
-	source.create(1, nil, topics...)
-	write(source, high, slices.Repeat(plainRecords(0, 1, ""), highStart))
-	source.trim(high, highStart)
-	for _, topic := range emptied {
-		write(source, topic, records[:1])
-	}
-	want := map[string][]record{
-		first: nil, middle: write(source, middle, records[:4]), high: write(source, high, records[:4]), last: write(source, last, records),
-	}
-	promote := target.follow(source, prefix)
-	promote(topics...)
-	for _, topic := range emptied {
-		target.trim(topic, 1)
-	}
-	for topic, mirrored := range want {
-		want[topic] = append(mirrored, write(target, topic, records[len(mirrored):])...)
-	}
-	for _, c := range readers {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			begin := time.Now()
-			for _, committed := range []bool{false, true} {
-				got := c.read(t, []string{first, middle, last, high}, len(records), committed)
-				for topic := range want {
-					if err := sameRecords(got[topic], c.seen(want[topic])); err != nil {
-						t.Errorf("%s (read_committed: %t): %v", topic, committed, err)
+	logs, cuts := moveQuiet(source, target, prefix)
+	readAll := func(t *testing.T, count int, committed bool) {
+		var topics []string
+		for p := range logs {
+			topics = append(topics, p.topic)
+		}
+		ends := target.offsets(logEnds, topics...)
+		for _, c := range slices.DeleteFunc(slices.Clone(matrixClients), func(c matrixClient) bool { return c.read == nil }) {
+			t.Run(c.name, func(t *testing.T) {
+				t.Parallel()
+				got := c.read(t, topics, count, committed)
+				for p, want := range logs {
+					if err := sameRecords(got[p.topic], c.seen(want)); err != nil {
+						t.Errorf("%s: %v", p.topic, err)
+					} else if last := got[p.topic][count-1].Offset; last != ends[p]-1 {
+						t.Errorf("%s: the last record is at %d, but the end offset is %d", p.topic, last, ends[p])
 					}
 				}
+			})
+		}
+	}
+	t.Run("to the end", func(t *testing.T) { readAll(t, quietRecords, false) })
+	for p, cut := range cuts {
+		for i, r := range target.write(p.topic, keyedRecords(2*quietRecords-len(logs[p]), "new")) {
+			r.Offset = cut + int64(i)
+			logs[p] = append(logs[p], r)
+		}
+	}
+	t.Run("across the cut", func(t *testing.T) { readAll(t, 2*quietRecords, true) })
+}
+
+// testWaitAtCut lets consumers wait at the end of promoted topics. It needs its own target, which checks retention often.
+func testWaitAtCut(t *testing.T, source, _ *site, prefix string) {
+	target := startSite(t, 1, cleansOften)
+	logs, cuts := moveQuiet(source, target, prefix)
+	for p, cut := range cuts {
+		t.Run(strings.TrimPrefix(p.topic, prefix+"-"), func(t *testing.T) {
+			t.Parallel()
+			s := siteAt(t, target.addr)
+			s.wantKafkaGo(p.topic+"-new", p.topic, logs[p])
+			s.wantKafkaGo(p.topic, p.topic, nil)
+			if strings.HasSuffix(p.topic, "idle") {
+				_, early := nodeProgram("kafkajs_client.js").run(t, nil, "idle", s.addr, strconv.Itoa(quietRecords), p.topic)
+				if early > 0 {
+					t.Errorf("KafkaJS has sent %d fetches more than its maximum wait allows", early)
+				}
+				s.setConfig(kmsg.ConfigResourceTypeTopic, p.topic, "retention.ms", "1800000")
+				s.awaitOffsets(logStarts, s.offsets(logEnds, p.topic), p.topic)
 			}
-			waitAtReset(t, c, only+c.name, time.Since(begin)/2+time.Second)
+			written := s.write(p.topic, keyedRecords(5, "new"))
+			// kafka-go hides an offset that is out of range. Other clients would reset it, and by default skip the new records.
+			fetchBatches(t, newConnAt(t, s.addr), p.topic, 0, cut)
+			s.wantKafkaGo(p.topic, p.topic, written)
 		})
 	}
 }
 
-// waitAtReset starts a reader on a log that has only the producer reset, at offset 1, and writes a record after a delay. A reader
-// that needs longer than that for its first fetch only has an easier task.
-func waitAtReset(t *testing.T, c matrixClient, topic string, delay time.Duration) {
-	if c.name == "kcat" { // it exits at the end of the log
-		wantRecords(t, c.read(t, []string{topic}, 0, true)[topic], nil)
-		return
+// wantKafkaGo checks what kafka-go delivers to a group, up to its third fetch after the wanted records. It commits nothing.
+func (s *site) wantKafkaGo(group, topic string, want []record) {
+	s.t.Helper()
+	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: []string{s.addr}, GroupID: group, Topic: topic, MaxWait: 250 * time.Millisecond})
+	defer reader.Close()
+	var got []record
+	var idleFetches int64
+	eventually(s.t, "kafka-go", func() error {
+		stats := reader.Stats() // it resets the counters
+		if len(got) >= len(want) {
+			idleFetches += stats.Fetches
+		}
+		for range stats.QueueLength {
+			m, err := reader.FetchMessage(s.ctx)
+			s.must(err)
+			got = append(got, record{Offset: m.Offset, Timestamp: m.Time.UnixMilli(), Key: m.Key, Value: m.Value})
+		}
+		if idleFetches < 3 && len(got) <= len(want) {
+			return fmt.Errorf("%d of %d records, and then %d fetches", len(got), len(want), idleFetches)
+		}
+		return nil
+	})
+	if err := sameRecords(got, want); err != nil {
+		s.t.Errorf("kafka-go has delivered %d records to %s, want %d: %v", len(got), group, len(want), err)
 	}
-	client, value := newKgo(t, kgo.DefaultProduceTopic(topic)), []byte("new")
-	defer time.AfterFunc(delay, func() { client.Produce(t.Context(), kgo.SliceRecord(value), nil) }).Stop()
-	wantRecords(t, c.read(t, []string{topic}, 1, true)[topic], []record{{Offset: 2, Timestamp: anyTime, Value: value}})
+}
+
+// TestKafkaGoAtLastTombstone reads an idle topic whose tombstones have expired. The last one must stay, as it does in Kafka's active
+// segment, because kafka-go loops on a log that ends in an empty batch.
+func TestKafkaGoAtLastTombstone(t *testing.T) {
+	t.Parallel()
+	s, topic := startSite(t, 1, cleansOften), uniqueName(t)
+	s.create(1, map[string]*string{"cleanup.policy": new("compact"), "delete.retention.ms": new("1")}, topic)
+	records := keyedRecords(5, "key")
+	records[1].Value, records[4].Value = nil, nil
+	written := append(s.write(topic, records[:4]), s.write(topic, records[4:])...)
+	s.setConfig(kmsg.ConfigResourceTypeTopic, topic, "max.compaction.lag.ms", "100") // only now, so both tombstones expire together
+	s.awaitCompaction(topic, 4)
+	s.wantKafkaGo(topic, topic, slices.Delete(written, 1, 2))
 }

@@ -25,6 +25,7 @@ import (
 //	admin TOPIC GROUP         runs the steps described at adminClients
 //	read COUNT TOPIC...       prints COUNT records from the start of partition 0 of each topic; a client whose default
 //	                          is read_uncommitted obeys INTEROP_ISOLATION
+//	idle COUNT TOPIC          reads COUNT records, and counts how many of the next ten fetches come too early (KafkaJS only)
 //	copy COUNT FROM TO GROUP  copies in transactions, as described at copyOptions
 //	share COUNT TOPIC GROUP   reads as a member of a share group, as described at shareOptions
 //

@@ -31,8 +31,8 @@ first_migration='^TestMigration$/^4.4-dynamic$'
 # The tests of cluster links, which also run alone, and those of them that the step link leaves to link-rest.
 links='^TestLink'
 other_links='^TestLink$/^(2.8|kserver)$'
-# The upgrade that every change must pass.
-last_upgrade='^TestUpgrade$/^84de94ea$'
+# The upgrades that every change must pass.
+last_upgrade='^TestUpgrade$/^84de94ea$|^TestUpgradeOfALink$'
 # The upgrades of a bucket from earlier releases.
 earlier_buckets='^TestTieredUpgrade$/^593aa49$'
 # The tests that need MinIO.

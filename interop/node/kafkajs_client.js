@@ -56,9 +56,11 @@ async function write(broker, ...topics) {
   return topics.length * messages.length
 }
 
+const maxWaitTimeInMs = 250
+
 // Joins a group and takes count records of topics from their beginning.
 async function take(broker, groupId, topics, count, each, way) {
-  const consumer = connect(broker, way).consumer({ groupId, sessionTimeout: 30000, maxWaitTimeInMs: 250 })
+  const consumer = connect(broker, way).consumer({ groupId, sessionTimeout: 30000, maxWaitTimeInMs })
   await consumer.connect()
   await consumer.subscribe({ topics, fromBeginning: true })
   let seen = 0
@@ -86,6 +88,16 @@ async function read(broker, count, ...topics) {
   })
   await consumer.disconnect()
   return total
+}
+
+async function idle(broker, count, topic) {
+  const consumer = await take(broker, `idle-${topic}`, [topic], Number(count), () => {})
+  let fetches = 0
+  const begin = performance.now()
+  await within(new Promise((resolve) => consumer.on(consumer.events.FETCH_START, () => ++fetches === 10 && resolve())))
+  const allowed = 3 + Math.ceil((performance.now() - begin) / maxWaitTimeInMs) // a slow machine only allows more
+  await consumer.disconnect()
+  return Math.max(0, 10 - allowed)
 }
 
 async function group(broker, topic, name) {
@@ -190,4 +202,4 @@ async function admin(broker, topic, groupId) {
   return 30
 }
 
-dispatch({ write, read, group, copy, admin, secured })
+dispatch({ write, read, idle, group, copy, admin, secured })

@@ -1,0 +1,60 @@
+package interop
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/interop/broker"
+	"kserver/interop/wire"
+)
+
+// TestUpgradeOfALink upgrades a node of 0.6.0 with a running link and two promoted topics. That release has appended a producer reset
+// to both, and one has a record after it. A local producer has the same id as the source's.
+func TestUpgradeOfALink(t *testing.T) {
+	const running, idle, written = "running", "promoted-idle", "promoted-written"
+	topics := []string{running, idle, written}
+	source, old := startSite(t, 1), buildRelease(t, "84de94ea")
+	target := startSite(t, 1, func(spec *broker.Spec) { spec.Binary = old })
+	id, _ := newProducerID(t, newConnAt(t, target.addr))
+	newProducerID(t, newConnAt(t, source.addr)) // the first id of both clusters
+	now, want := time.Now().UnixMilli(), make(map[topicPartition][]record)
+	send := func(s *site, topic string, sequence int32, offset int64) {
+		t.Helper()
+		batch := wire.NewBatch(now, []byte(s.addr)).WithProducer(id, 0, sequence)
+		if got := mustProduce(t, newConnAt(t, s.addr), topic, 0, batch); got != offset {
+			t.Errorf("%s: sequence %d has offset %d, want %d", topic, sequence, got, offset)
+		}
+	}
+	write := func(s *site, topic string, sequence int32, offset int64) {
+		t.Helper()
+		send(s, topic, sequence, offset)
+		p := topicPartition{topic, 0}
+		want[p] = append(want[p], record{Offset: offset, Timestamp: now, Value: []byte(s.addr)})
+	}
+	source.create(1, nil, topics...)
+	for _, topic := range topics {
+		write(source, topic, 0, 0)
+	}
+	target.link("create", "--source", source.addr, "--topics", "running|promoted-.*")
+	target.awaitCopy(source, topics...)
+	target.link("promote", "--topics", "promoted-.*")
+	write(target, written, 0, 2)
+
+	node := target.brokers[0]
+	target.must(node.Terminate())
+	node.SetBinary(suite.spec.Binary)
+	target.must(node.Run(target.ctx))
+
+	write(source, running, 1, 1)
+	target.awaitCopy(source, topics...)
+	send(target, written, 0, 2) // a retry
+	write(target, written, 1, 3)
+	write(target, idle, 0, 2)
+	target.link("verify")
+	target.link("promote")
+	write(target, running, 0, 2)
+	target.wantLogs("after the upgrade", target.read(kgo.ReadCommitted(), topics...), want)
+	target.wantCleanLogs()
+}
