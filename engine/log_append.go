@@ -355,6 +355,7 @@ func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producer.B
 				err = producers.CheckMarkerEpoch(batch, o.MarkerVersion)
 			}
 		case o.Origin == OriginClient:
+			producers.ForgetNow(l.foreignEnd())
 			if dup, found = producers.Duplicate(batch); found {
 				return dup, true, nil
 			}

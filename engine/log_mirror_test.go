@@ -86,3 +86,17 @@ func TestForeignProducersAreForgotten(t *testing.T) {
 		}
 	}
 }
+
+func TestLogThatEndsBelowItsCutForgetsOnce(t *testing.T) {
+	m := openManager(t, Config{FS: vfs.NewMem()})
+	defer m.Close()
+	l := create(t, m, testTP, testLogConfig())
+	appendBatch(t, l, batchSpec{records: 1, pid: 1})
+	l.SetForeignEnd(3)
+	for seq := range int32(4) {
+		b := batchSpec{records: 1, pid: 1, seq: seq}
+		if appendBatch(t, l, b).Duplicate || !appendBatch(t, l, b).Duplicate {
+			t.Errorf("sequence %d is not written exactly once", seq)
+		}
+	}
+}

@@ -19,10 +19,15 @@ func (l *Log) SetForeignEnd(offset int64) { l.ensureTier().foreignEnd.Store(offs
 
 // withoutForeign applies SetForeignEnd to a state of this log, before that judges an append or becomes a snapshot.
 func (l *Log) withoutForeign(p *producer.State) *producer.State {
-	if t := l.tier.Load(); t != nil {
-		p.ForgetBelow(t.foreignEnd.Load())
-	}
+	p.ForgetBelow(l.foreignEnd())
 	return p
+}
+
+func (l *Log) foreignEnd() int64 {
+	if t := l.tier.Load(); t != nil {
+		return t.foreignEnd.Load()
+	}
+	return 0
 }
 
 // lastOfProducers lists the last batch of every producer the log knows.

@@ -1,16 +1,21 @@
 package producer
 
-import (
-	"cmp"
-)
+import "cmp"
 
 // ForgetBelow removes what the state has from the offsets below cut, whose producer ids another cluster may have assigned.
 // It keeps what is from later offsets, also for the same id. So the batches need no mark at the cut, and a replay need not know it.
 //
 // It does nothing until the state has reached the cut, and all transactions from before it have ended. It is cheap to repeat.
 func (p *State) ForgetBelow(cut int64) {
-	done := cut == 0 || (p.finished != nil && p.finished.forgotten == cut)
-	if done || p.End < cut || p.FirstOpenOffset() < cut {
+	if !p.hasForgotten(cut) && p.End >= cut && p.FirstOpenOffset() >= cut {
+		p.ForgetNow(cut)
+	}
+}
+
+// ForgetNow is ForgetBelow without its conditions, for a log that takes a local producer's batch. After an unclean election,
+// that log may end below the cut.
+func (p *State) ForgetNow(cut int64) {
+	if p.hasForgotten(cut) {
 		return
 	}
 	for id, e := range p.entries.all() {
@@ -27,4 +32,8 @@ func (p *State) ForgetBelow(cut int64) {
 	p.shrink(p.counted - p.size())
 	p.finished = cmp.Or(p.finished, new(finishedTxns))
 	p.finished.forgotten = cut
+}
+
+func (p *State) hasForgotten(cut int64) bool {
+	return cut == 0 || (p.finished != nil && p.finished.forgotten == cut)
 }

@@ -110,7 +110,7 @@ type State struct {
 type finishedTxns struct {
 	ended   []EndedTxn         // they hold back the last stable offset until the marker is below the high watermark
 	aborted []index.AbortedTxn // for the transaction index
-	// forgotten is the cut below which all transactions have ended, and ForgetBelow has removed their producers.
+	// forgotten is the cut below which ForgetNow has removed the producers.
 	forgotten int64
 }
 
