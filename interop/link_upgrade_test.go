@@ -4,7 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/interop/broker"
 	"kserver/interop/wire"
@@ -57,4 +60,46 @@ func TestUpgradeOfALink(t *testing.T) {
 	write(target, running, 0, 2)
 	target.wantLogs("after the upgrade", target.read(kgo.ReadCommitted(), topics...), want)
 	target.wantCleanLogs()
+}
+
+// TestUpgradeOfALinkWithAFailover: the mirror's leader is upgraded, and a follower of 0.6.0 then takes over from it.
+func TestUpgradeOfALinkWithAFailover(t *testing.T) {
+	const topic = "orders"
+	source, old := startSite(t, 1), buildRelease(t, "84de94ea")
+	target := startSite(t, 3, func(spec *broker.Spec) { spec.Binary = old })
+	id, _ := newProducerID(t, newConnAt(t, target.brokers[0].Addr()))
+	batch := wire.NewBatch(time.Now().UnixMilli(), []byte("value")).WithProducer(id, 0, 0)
+	source.create(1, nil, topic)
+	mustProduce(t, newConnAt(t, source.addr), topic, 0, batch)
+	target.link("create", "--source", source.addr, "--topics", topic)
+	target.awaitCopy(source, topic)
+	described, err := target.admin.Metadata(target.ctx, topic)
+	target.must(err)
+	replicas := described.Topics[topic].Partitions[0].Replicas
+	node := target.brokers[replicas[0]-1]
+	target.must(node.Terminate())
+	node.SetBinary(suite.spec.Binary)
+	target.must(node.Run(target.ctx))
+	conn := newConnAt(t, node.Addr())
+	target.await("the preferred leader", func() error {
+		_, _ = target.admin.ElectLeaders(target.ctx, kadm.ElectPreferredReplica, nil)             // the fetch shows the result
+		resp := ask[*kmsg.FetchResponse](t, conn, fetchRequest(10, topic, map[int32]int64{0: 0})) // only a leader serves this version
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+	target.link("failover")
+	target.awaitInSync()
+	target.must(node.Terminate())
+	target.await("a write to an old leader", func() error {
+		var err error
+		for _, id := range replicas[1:] {
+			p := produceBatch(t, newConnAt(t, target.brokers[id-1].Addr()), topic, 0, batch.Encode())
+			if err = kerr.ErrorForCode(p.ErrorCode); err == nil {
+				if p.BaseOffset == 0 {
+					t.Error("a local producer's batch counts as a retry of the source's")
+				}
+				break
+			}
+		}
+		return err
+	})
 }

@@ -32,7 +32,7 @@ first_migration='^TestMigration$/^4.4-dynamic$'
 links='^TestLink'
 other_links='^TestLink$/^(2.8|kserver)$'
 # The upgrades that every change must pass.
-last_upgrade='^TestUpgrade$/^84de94ea$|^TestUpgradeOfALink$'
+last_upgrade='^TestUpgrade$/^84de94ea$|^TestUpgradeOfALink'
 # The upgrades of a bucket from earlier releases.
 earlier_buckets='^TestTieredUpgrade$/^593aa49$'
 # The tests that need MinIO.

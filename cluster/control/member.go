@@ -175,7 +175,8 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 
 // declaredSettings returns what a broker tells the controller about its settings.
 func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
-	declared := append(declaredReplication(b), metadata.DeclareWriteCaching(), metadata.DeclareUnsynced(), metadata.DeclareTime())
+	declared := append(declaredReplication(b),
+		metadata.DeclareWriteCaching(), metadata.DeclareUnsynced(), metadata.DeclareTime(), metadata.DeclareCuts())
 	declared = slices.Concat(declared, metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())

@@ -147,10 +147,11 @@ func (l *link) inspect(p *partition) {
 		return
 	}
 	p.inspecting = true
+	reset := l.m.checkUpgraded() != nil
 	l.m.disk(p.log.Log().Dir()).Post(func() {
 		err := p.log.Open()
 		if err == nil && state == operations.MirrorSealing {
-			err = p.log.Seal()
+			err = p.log.Seal(reset)
 		}
 		settled := err == nil && p.log.Settled(state)
 		openTxns := len(p.log.Log().OpenTxns())

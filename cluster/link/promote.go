@@ -89,6 +89,9 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	if p.l.State != operations.LinkActive {
 		return nil, stopf("the link is paused: resume it first")
 	}
+	if err := p.l.m.checkUpgraded(); err != nil {
+		return nil, err
+	}
 	before, err := p.observe(t)
 	if err != nil {
 		return nil, err
@@ -114,6 +117,16 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly || len(p.faults) > 0)
 	p.omissions = merge(p.l.missingRecords(v), merge(p.omissions, after.omissions))
 	return append(mirrors, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return !p.l.excluded(m) })...), err
+}
+
+// checkUpgraded fails if a broker needs a producer reset at the cut. Some clients fail on that batch, so only a failover writes it.
+func (m *Manager) checkUpgraded() error {
+	for _, b := range m.image().Brokers() {
+		if !b.KnowsCuts() {
+			return stopf("broker %d runs an earlier release: upgrade or remove it first", b.ID)
+		}
+	}
+	return nil
 }
 
 // observe brings the topics up to date, and takes a snapshot.

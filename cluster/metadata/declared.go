@@ -39,6 +39,8 @@ const (
 	drainsKey = "drains"
 	// timeKey is declared as 1 by a broker that sends protocol.TagTime, and declares configs.Broker.SharedSettings.
 	timeKey = "sends.time"
+	// cutsKey is declared as 1 by a broker that forgets the producers below a mirror's cut.
+	cutsKey = "knows.cuts"
 	// defaultPrefix is followed by KEY=VALUE, because these values do not fit into a range.
 	defaultPrefix = "default."
 )
@@ -153,6 +155,15 @@ func DeclareTime() FeatureRange { return Declare(timeKey, 1) }
 // SendsTime reports whether the broker has declared that.
 func (b *Broker) SendsTime() bool {
 	_, ok := b.Declared(timeKey)
+	return ok
+}
+
+// DeclareCuts returns the feature range that declares that the broker needs no producer reset at a promotion.
+func DeclareCuts() FeatureRange { return Declare(cutsKey, 1) }
+
+// KnowsCuts reports whether the broker has declared that.
+func (b *Broker) KnowsCuts() bool {
+	_, ok := b.Declared(cutsKey)
 	return ok
 }
 

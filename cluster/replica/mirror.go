@@ -83,6 +83,7 @@ type Mirror struct {
 	epoch int32
 	// copying is held from the check of the state to the end of the change that it allows.
 	copying sync.Mutex
+	sealed  bool // used only by Seal, whose calls must not overlap
 }
 
 // AsMirror returns a Mirror whose changes fail unless this broker leads in leaderEpoch.
@@ -187,8 +188,8 @@ func (m *Mirror) settleStart() error {
 	return nil
 }
 
-// Seal aborts the open transactions, and appends nothing else. It blocks on the disk.
-func (m *Mirror) Seal() error {
+// Seal aborts the open transactions, and with reset appends a producer reset. It blocks on the disk.
+func (m *Mirror) Seal(reset bool) error {
 	if err := m.Open(); err != nil {
 		return err
 	}
@@ -196,18 +197,25 @@ func (m *Mirror) Seal() error {
 	if m.Leadership().Mirror.State != operations.MirrorSealing {
 		return errMirrorStopped
 	}
-	var markers []byte
+	if m.sealed {
+		return nil
+	}
+	var batches []byte
 	for _, open := range m.log.OpenTxns() {
 		marker, err := m.markerFor(open, false)
 		if err != nil {
 			return err
 		}
-		markers = append(markers, marker...)
+		batches = append(batches, marker...)
 	}
-	if err := m.settleStart(); err != nil || markers == nil {
+	if reset && end > 0 {
+		batches = append(batches, recordbatch.NewProducerReset(0)...)
+	}
+	if err := m.settleStart(); err != nil || batches == nil {
 		return err
 	}
-	_, err := m.log.AppendAsLeader(markers, engine.AppendOptions{LeaderEpoch: m.epoch, Origin: engine.OriginCoordinator, AtOffset: &end})
+	_, err := m.log.AppendAsLeader(batches, engine.AppendOptions{LeaderEpoch: m.epoch, Origin: engine.OriginCoordinator, AtOffset: &end})
+	m.sealed = err == nil
 	m.followers.Signal()
 	return err
 }
