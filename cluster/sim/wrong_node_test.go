@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/tier/manifest"
 	"kserver/protocol/recordbatch"
 )
 
@@ -404,6 +405,29 @@ func TestBrokerLosesWhatTheClusterUses(t *testing.T) {
 	runExpiring(t, 0, s, func(e *expiring) {
 		e.restart(e.machine(1), noBucket)
 		e.expectHealth(false, noBucket.health)
+	})
+}
+
+// TestOneNodeDoesNotShortenTheGracePeriod: broker 1 is the one that removes deleted topics from the bucket.
+func TestOneNodeDoesNotShortenTheGracePeriod(t *testing.T) {
+	t.Parallel()
+	const key, grace = "remote.log.delete.grace.ms", 5 * time.Minute
+	s := plainShape(3)
+	s.Tiered = true
+	runExpiring(t, 0, s, func(e *expiring) {
+		e.overrides.set(grace.Milliseconds(), key)
+		for i, k := range []mistake{{key: key, value: "0"}, {}, {}} {
+			e.restart(e.machines[i], k)
+		}
+		topic, _ := e.checks.newest.Topic(agingTopic)
+		removed := func() bool { return len(e.store.Keys(manifest.TopicPrefix(topic.ID))) == 0 }
+		e.call(1, clientPort, deleteTopics(agingTopic))
+		if e.run(grace-time.Minute, nil); removed() {
+			e.failf("the topic leaves the bucket too early")
+		}
+		if e.run(grace, nil); !removed() {
+			e.failf("the topic stays in the bucket")
+		}
 	})
 }
 
