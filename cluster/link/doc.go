@@ -16,7 +16,7 @@
 //     Until it has caught up once, it follows the source's start.
 //  4. A tombstone or marker lives for delete.retention.ms. A partition that has been behind for longer stops for good at the
 //     first trace of compaction, because it may have missed one. If the source has had no record since the first copy began, the
-//     partition is only unverified, until a comparison finds it equal.
+//     partition is only unverified, which prevents a planned promotion until a comparison finds it equal.
 //  5. Group offsets are stored when the mirrors have all records that the source had after the offsets were read. So a failover
 //     repeats work instead of skipping it. They never replace what a group has committed here (group.Copy).
 //  6. What the source does not show may be hidden, so it is never deleted here. The exception is the list of ACLs,

@@ -106,6 +106,10 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 				break
 			}
 		}
+		if m.compacted && p.l.mirrorStatus(v, m).Unverified > 0 {
+			p.object(m.Name, "", "it is unverified, so deleted keys could survive: "+
+				"run kserver link verify, and if it differs, delete the local topic for a new copy")
+		}
 		if _, more := after.ends.errs[m.partition(len(m.Partitions))]; more {
 			p.object(m.Name, "", "it has new partitions at the source: try again")
 		}

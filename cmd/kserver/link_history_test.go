@@ -48,3 +48,15 @@ func TestUnverifiedLastsUntilAComparison(t *testing.T) {
 		t.Error("the mark is not stored")
 	}
 }
+
+func TestUnverifiedCompactedMirrorPreventsAPromotion(t *testing.T) {
+	t.Parallel()
+	s, u := linkOddSource(t, "compact")
+	s.change(func() { // compaction removes the last batch during an interruption
+		s.afterFetch = func() { s.batches = nil; s.add(1, "a") }
+	})
+	u.awaitOutput("1 unverified", words("link status prod")...)
+	u.contains(exitFailed, "link promote prod", "deleted keys could survive")
+	u.run(exitOK, words("link verify prod")...)
+	u.run(exitOK, words("link promote prod")...)
+}
