@@ -42,11 +42,13 @@ func restricts(c metadata.ACLChange) bool { return c.Remove != (c.Permission == 
 // It names the resources whose ACLs it leaves out.
 func (l *link) planACLs(listed map[acl.Binding]bool, s *survey) []metadata.ACLChange {
 	var changes []metadata.ACLChange
-	var local []string
+	// These topics never get a mirror, so they count as local before they exist.
+	local := []string{protocol.ConsumerOffsetsTopic, protocol.TransactionStateTopic, protocol.ShareGroupStateTopic, protocol.SchemasTopic}
 	image, named := l.m.image(), map[operations.Reason]bool{}
 	for t := range image.Topics() {
 		local = append(local, t.Name)
 	}
+	slices.Sort(local)
 	for _, b := range slices.SortedFunc(maps.Keys(listed), acl.Binding.Compare) {
 		if image.ACLs().Has(b) {
 			continue

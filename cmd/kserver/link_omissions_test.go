@@ -107,12 +107,13 @@ func TestLinkNamesPermissionsAndACLs(t *testing.T) {
 		configs.FlagSetting("super.users", "User:ANONYMOUS"))}}
 	source.run(exitOK, words("produce orders -v a")...)
 	source.run(exitOK, words("acl add --user ann --topic orders describe")...)
-	const create = "link create prod --source-config ann.properties --topics orders.* --acls"
+	const create = "link create prod --source-config ann.properties --topics orders.*,_.* --acls"
 	u.contains(exitFailed, create+" --dry-run",
 		"Describe on all groups", "Describe on the cluster", "Read on the topic", "DescribeConfigs on the topic")
 	for _, acl := range []string{
 		"ann --group * describe", "ann --cluster describe", "ann --topic orders read describe_configs",
 		"app --topic orders-dlq write", "app --topic orders-app --prefixed all", "eve --topic orders-local read", "eve --topic x read",
+		"eve --topic _schemas write", "eve --topic __transaction_state read",
 	} {
 		source.run(exitOK, words("acl add --user "+acl)...)
 	}
