@@ -18,7 +18,7 @@ import (
 )
 
 // syncACLs makes the copied ACLs equal to those of the source that concern the mirrors or their clients.
-func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, s *survey) error {
+func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, c *catalog, s *survey) error {
 	if !l.Settings.ACLs {
 		s.notice("", "", "any ACLs of the source: --acls copies them")
 		return nil
@@ -27,6 +27,7 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, s *survey) e
 	if err != nil {
 		return fmt.Errorf("cannot read the ACLs: %w (--acls=false does without them)", err)
 	}
+	l.noteUnseen(listed, c, s)
 	weight := func(c metadata.ACLChange) int { return chunkBytes/recordsPerChange + c.Bytes() }
 	for _, change.ACLs = range chunks(l.withhold(l.planACLs(listed, s), s), chunkBytes, weight) {
 		if _, err := l.m.change(t, &change); err != nil {
@@ -34,6 +35,22 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, s *survey) e
 		}
 	}
 	return nil
+}
+
+// noteUnseen names the selected topics that only their ACLs show. The source may hide them from the link's user.
+func (l *link) noteUnseen(listed map[acl.Binding]bool, c *catalog, s *survey) {
+	const reason = "it has ACLs at the source, but the link's user does not see it: if it exists, allow Read and DescribeConfigs on it"
+	unseen := map[string]bool{}
+	for b := range listed {
+		if b.Resource == acl.Topic && b.Pattern == acl.Literal && b.Name != acl.Wildcard && c.topics[b.Name] == nil {
+			unseen[b.Name] = true
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(unseen)) {
+		if l.selects.topic(name) && !protocol.IsInternalTopic(name) {
+			s.notice(name, "", reason)
+		}
+	}
 }
 
 func restricts(c metadata.ACLChange) bool { return c.Remove != (c.Permission == acl.Deny) }

@@ -40,7 +40,7 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 		return survey{}, err
 	}
 	s := l.survey(c)
-	aclErr := l.syncACLs(t, change, &s)
+	aclErr := l.syncACLs(t, change, c, &s)
 	if aclErr != nil && !validateOnly { // a trial goes on, to find all missing permissions
 		return s, aclErr
 	}

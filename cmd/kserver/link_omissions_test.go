@@ -16,6 +16,15 @@ import (
 
 func linkTarget(t *testing.T) user { return user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}} }
 
+// linkTargetFor starts a broker with an authorizer, whose links can log in as ann.
+func linkTargetFor(ann user) user {
+	_, home, _ := strings.Cut(ann.environ[0], "=")
+	return user{ann.t, []string{cli.EnvBootstrap + "=" + startBroker(ann.t,
+		configs.FlagSetting(configs.LinkDirKey, filepath.Join(home, ".config/kserver/profiles")),
+		configs.FlagSetting(configs.AuthorizerClass, "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		configs.FlagSetting("super.users", "User:ANONYMOUS"))}}
+}
+
 // namesOmissions checks that all commands name the same omissions of the link prod. A promotion exits with code.
 func (u user) namesOmissions(code int, texts ...string) {
 	u.t.Helper()
@@ -100,11 +109,7 @@ func TestLinkNamesAGroupThatWouldSkip(t *testing.T) {
 func TestLinkNamesPermissionsAndACLs(t *testing.T) {
 	t.Parallel()
 	source, ann := adminAndAnn(t)
-	_, home, _ := strings.Cut(ann.environ[0], "=")
-	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t,
-		configs.FlagSetting(configs.LinkDirKey, filepath.Join(home, ".config/kserver/profiles")),
-		configs.FlagSetting(configs.AuthorizerClass, "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-		configs.FlagSetting("super.users", "User:ANONYMOUS"))}}
+	u := linkTargetFor(ann)
 	source.run(exitOK, words("produce orders -v a")...)
 	source.run(exitOK, words("acl add --user ann --topic orders describe")...)
 	const create = "link create prod --source-config ann.properties --topics orders.*,_.* --acls"
@@ -201,4 +206,15 @@ func TestLinkPassesConsumersThatMovedFirst(t *testing.T) {
 		t.Fatal(records, err)
 	}
 	u.contains(exitOK, "link promote prod", "group billing: it has consumed on this cluster")
+}
+
+func TestLinkNamesATopicThatOnlyItsACLsShow(t *testing.T) {
+	t.Parallel()
+	source, ann := adminAndAnn(t)
+	u := linkTargetFor(ann)
+	source.run(exitOK, words("topic create orders")...)
+	source.run(exitOK, words("acl add --user app --topic orders read")...)
+	source.run(exitOK, words("acl add --user ann --cluster describe")...)
+	u.contains(exitOK, "link create prod --source-config ann.properties --topics .* --groups billing --acls --dry-run",
+		"topic orders: it has ACLs at the source")
 }
