@@ -23,7 +23,7 @@ func TestLongListKeepsUrgentOmissions(t *testing.T) {
 }
 
 func TestNewCoordinatorReportsUnknownOmissions(t *testing.T) {
-	if got := new(syncState).report(0).NotCopied; !slices.Contains(got.Items, unknownOmissions) {
+	if got := new(syncState).report(0, false).NotCopied; !slices.Contains(got.Items, unknownOmissions) {
 		t.Error(got)
 	}
 }

@@ -120,11 +120,11 @@ func (l *link) watchPromoted(t *serial.Task) {
 	l.sync.grown = grown
 }
 
-func (s *syncState) report(nowMs int64) *syncReport {
+func (s *syncState) report(nowMs int64, paused bool) *syncReport {
 	stored := cmp.Or(s.stored, &snapshot{})
 	found := merge(s.topics.omissions, stored.omissions)
 	switch {
-	case !s.surveyed || s.topicsErr != nil:
+	case paused || !s.surveyed || s.topicsErr != nil:
 		found.conflicts = append(found.conflicts, unknownOmissions)
 	case s.stored == nil || s.groupsErr != nil:
 		found.conflict("", "the current offsets of the groups")

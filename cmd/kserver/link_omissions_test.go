@@ -218,3 +218,11 @@ func TestLinkNamesATopicThatOnlyItsACLsShow(t *testing.T) {
 	u.contains(exitOK, "link create prod --source-config ann.properties --topics .* --groups billing --acls --dry-run",
 		"topic orders: it has ACLs at the source")
 }
+
+func TestPausedLinkDoesNotKnowItsOmissions(t *testing.T) {
+	t.Parallel()
+	_, u := linkOddSource(t, "delete")
+	u.awaitOutput("groups, as of", words("link status prod")...)
+	u.run(exitOK, words("link pause prod")...)
+	u.contains(exitOK, "link failover prod", "state of the source is unknown")
+}
