@@ -62,7 +62,7 @@ func (l *link) excluded(m *mirror) bool { return l.selects.excludes(m.Name) }
 func (l *link) missingRecords(v *view) (o omissions) {
 	for _, m := range l.mirrors {
 		if m.StartMs != 0 {
-			o.notice(m.Name, "", "its records before --start-time")
+			o.unselected.Add(operations.Reason{Topic: m.Name, Reason: "its records before --start-time"})
 		}
 		if l.mirrorStatus(v, m).Unverified > 0 {
 			o.notice(m.Name, "", "it may lack records: it is unverified until kserver link verify finds it equal")

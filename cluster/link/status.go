@@ -56,10 +56,11 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 		OffsetsMs: operations.Unknown, Problems: []string{"its coordinator has not reported"},
 		NotCopied: listOf([]operations.Reason{unknownOmissions}),
 	})
+	missing := l.missingRecords(v)
 	s := operations.LinkStatus{
 		Name: l.Name, State: l.State, SourceCluster: l.SourceCluster, Settings: l.Settings, Mirrors: []operations.MirrorStatus{},
 		Groups: sync.Groups, OffsetsMs: sync.OffsetsMs, Problems: sync.Problems,
-		NotCopied: concat(l.missingRecords(v).list(), sync.NotCopied),
+		NotCopied: concat(concat(listOf(missing.notices), sync.NotCopied), missing.unselected),
 	}
 	var stopped, waiting, stuck int
 	for _, m := range l.mirrors {

@@ -226,3 +226,17 @@ func TestPausedLinkDoesNotKnowItsOmissions(t *testing.T) {
 	u.run(exitOK, words("link pause prod")...)
 	u.contains(exitOK, "link failover prod", "state of the source is unknown")
 }
+
+// A long list loses its end, and every mirror of a link may have a start time.
+func TestLinkListsFaultsBeforeStartTimes(t *testing.T) {
+	t.Parallel()
+	_, address, _ := linkSource(t)
+	u := linkTarget(t)
+	u.run(exitOK, words("topic create users")...)
+	u.run(exitOK, words("link create prod --topics .* --start-time 1h --source "+address)...)
+	const fault = "has a topic of that name"
+	u.awaitOutput(fault, words("link status prod")...)
+	if status, _ := u.run(exitOK, words("link status prod")...); strings.Index(status, fault) > strings.Index(status, "before --start-time") {
+		t.Error(status)
+	}
+}
