@@ -16,6 +16,15 @@ import (
 
 func linkTarget(t *testing.T) user { return user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}} }
 
+// linkTargetFor starts a broker with an authorizer, whose links can log in as ann.
+func linkTargetFor(ann user) user {
+	_, home, _ := strings.Cut(ann.environ[0], "=")
+	return user{ann.t, []string{cli.EnvBootstrap + "=" + startBroker(ann.t,
+		configs.FlagSetting(configs.LinkDirKey, filepath.Join(home, ".config/kserver/profiles")),
+		configs.FlagSetting(configs.AuthorizerClass, "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		configs.FlagSetting("super.users", "User:ANONYMOUS"))}}
+}
+
 // namesOmissions checks that all commands name the same omissions of the link prod. A promotion exits with code.
 func (u user) namesOmissions(code int, texts ...string) {
 	u.t.Helper()
@@ -100,19 +109,16 @@ func TestLinkNamesAGroupThatWouldSkip(t *testing.T) {
 func TestLinkNamesPermissionsAndACLs(t *testing.T) {
 	t.Parallel()
 	source, ann := adminAndAnn(t)
-	_, home, _ := strings.Cut(ann.environ[0], "=")
-	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t,
-		configs.FlagSetting(configs.LinkDirKey, filepath.Join(home, ".config/kserver/profiles")),
-		configs.FlagSetting(configs.AuthorizerClass, "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-		configs.FlagSetting("super.users", "User:ANONYMOUS"))}}
+	u := linkTargetFor(ann)
 	source.run(exitOK, words("produce orders -v a")...)
 	source.run(exitOK, words("acl add --user ann --topic orders describe")...)
-	const create = "link create prod --source-config ann.properties --topics orders.* --acls"
+	const create = "link create prod --source-config ann.properties --topics orders.*,_.* --acls"
 	u.contains(exitFailed, create+" --dry-run",
 		"Describe on all groups", "Describe on the cluster", "Read on the topic", "DescribeConfigs on the topic")
 	for _, acl := range []string{
 		"ann --group * describe", "ann --cluster describe", "ann --topic orders read describe_configs",
 		"app --topic orders-dlq write", "app --topic orders-app --prefixed all", "eve --topic orders-local read", "eve --topic x read",
+		"eve --topic _schemas write", "eve --topic __transaction_state read",
 	} {
 		source.run(exitOK, words("acl add --user "+acl)...)
 	}
@@ -200,4 +206,37 @@ func TestLinkPassesConsumersThatMovedFirst(t *testing.T) {
 		t.Fatal(records, err)
 	}
 	u.contains(exitOK, "link promote prod", "group billing: it has consumed on this cluster")
+}
+
+func TestLinkNamesATopicThatOnlyItsACLsShow(t *testing.T) {
+	t.Parallel()
+	source, ann := adminAndAnn(t)
+	u := linkTargetFor(ann)
+	source.run(exitOK, words("topic create orders")...)
+	source.run(exitOK, words("acl add --user app --topic orders read")...)
+	source.run(exitOK, words("acl add --user ann --cluster describe")...)
+	u.contains(exitOK, "link create prod --source-config ann.properties --topics .* --groups billing --acls --dry-run",
+		"topic orders: it has ACLs at the source")
+}
+
+func TestPausedLinkDoesNotKnowItsOmissions(t *testing.T) {
+	t.Parallel()
+	_, u := linkOddSource(t, "delete")
+	u.awaitOutput("groups, as of", words("link status prod")...)
+	u.run(exitOK, words("link pause prod")...)
+	u.contains(exitOK, "link failover prod", "state of the source is unknown")
+}
+
+// A long list loses its end, and every mirror of a link may have a start time.
+func TestLinkListsFaultsBeforeStartTimes(t *testing.T) {
+	t.Parallel()
+	_, address, _ := linkSource(t)
+	u := linkTarget(t)
+	u.run(exitOK, words("topic create users")...)
+	u.run(exitOK, words("link create prod --topics .* --start-time 1h --source "+address)...)
+	const fault = "has a topic of that name"
+	u.awaitOutput(fault, words("link status prod")...)
+	if status, _ := u.run(exitOK, words("link status prod")...); strings.Index(status, fault) > strings.Index(status, "before --start-time") {
+		t.Error(status)
+	}
 }
