@@ -274,10 +274,11 @@ func (l *clusterLink) prepareSource() {
 	l.stopSourceClients()
 }
 
-// copyAgain deletes the stopped mirrors, as their status advises.
+// copyAgain deletes the stopped mirrors and the unverified compacted ones, as a refusal advises.
 func (l *clusterLink) copyAgain() {
 	for _, m := range l.status.Mirrors {
-		if l.stopped(m.Topic) && l.stateOf(m.Topic) == operations.Mirroring {
+		doubtful := m.Compacted && m.Unverified > 0
+		if (l.stopped(m.Topic) || doubtful) && l.stateOf(m.Topic) == operations.Mirroring {
 			l.target.call(l.target.operator.anyNode(), clientPort, deleteTopics(m.Topic))
 			l.target.counts.Faults["second copy"]++
 		}
