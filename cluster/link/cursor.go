@@ -30,6 +30,9 @@ type cursor struct {
 	last recordbatch.Batch
 	// unverified means that the cursor has continued without proof since its last report.
 	unverified bool
+	// late means that it has met a compaction after safeUntilMs since then. It passes one only while the metadata says so too
+	// (lateStored), so that no crash loses the doubt.
+	late, lateStored bool
 	// wasShort means that the source has ended before the mirror since the last comparison, so only a certain match counts.
 	wasShort bool
 	// start and end are the offsets of the source.
@@ -192,7 +195,10 @@ func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
 	return nil
 }
 
-var errGap = errors.New("a topic that is not compacted has a gap")
+var (
+	errGap  = errors.New("a topic that is not compacted has a gap")
+	errLate = errors.New("its first copy has outlasted delete.retention.ms: it continues when the controller has marked it as unverified")
+)
 
 // doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was probably compacted once.
 func (c *cursor) doubtGap() error {
@@ -209,7 +215,9 @@ func (c *cursor) admitCompaction(offset, nowMs int64) error {
 	}
 	// A tombstone goes in a later compaction than the records that it deletes, and that rarely begins without new records.
 	if c.end == c.firstEnd {
-		c.unverified = true
+		if c.late = true; !c.lateStored {
+			return errLate
+		}
 		return nil
 	}
 	return finalf("the mirror was behind for longer than delete.retention.ms, and the source has compacted offset %d, "+

@@ -1,20 +1,24 @@
 package link
 
-import "testing"
+import (
+	"errors"
+	"testing"
+)
 
 func TestCompactionAfterTombstonesMayHaveExpired(t *testing.T) {
 	for _, c := range []struct {
-		name              string
-		end, nowMs        int64
-		stops, unverified bool
+		name                       string
+		end, nowMs                 int64
+		stored, stops, waits, late bool
 	}{
 		{name: "in time", end: 200, nowMs: 1000},
-		{name: "late, from an idle source", end: 100, nowMs: 1001, unverified: true},
-		{name: "late, from a source that has got records", end: 101, nowMs: 1001, stops: true},
+		{name: "late, from an idle source", end: 100, nowMs: 1001, waits: true, late: true},
+		{name: "late, as the metadata knows", end: 100, nowMs: 1001, stored: true, late: true},
+		{name: "late, from a source that has got records", end: 101, nowMs: 1001, stored: true, stops: true},
 	} {
-		at := cursor{firstEnd: 100, end: c.end, safeUntilMs: 1000}
-		if err := at.admitCompaction(5, c.nowMs); isStop(err) != c.stops || at.unverified != c.unverified {
-			t.Errorf("%s: %v, unverified: %t", c.name, err, at.unverified)
+		at := cursor{firstEnd: 100, end: c.end, safeUntilMs: 1000, lateStored: c.stored}
+		if err := at.admitCompaction(5, c.nowMs); isStop(err) != c.stops || errors.Is(err, errLate) != c.waits || at.late != c.late {
+			t.Errorf("%s: %v, late: %t", c.name, err, at.late)
 		}
 	}
 }

@@ -50,6 +50,10 @@ func (e *feed) report(sentMs int64) {
 	if e.unverified && e.last == nil {
 		p.history.Doubts, e.unverified = p.history.Doubts+1, false
 	}
+	if e.late {
+		p.history.Doubts++
+		p.history.Late, e.late = p.history.Doubts, false
+	}
 	if p.of.State != operations.Mirroring { // inspect has taken over
 		return
 	}

@@ -249,7 +249,7 @@ func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
 		f.feeds = slices.Concat(f.feeds[served:], f.feeds[:served])
 	}
 	for _, e := range f.feeds {
-		e.compacted = e.compacted || e.p.of.compacted
+		e.compacted, e.lateStored = e.compacted || e.p.of.compacted, e.p.lateStored
 		e.safeUntilMs = e.p.safeUntilMs(min(e.p.of.tombstoneLife, e.tombstoneLife), nowMs)
 		if f.session.full() || e.requested != e.offset() {
 			e.requested = e.offset()

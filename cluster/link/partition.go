@@ -40,6 +40,7 @@ type partition struct {
 	storedEnd          int64 // from metadata.MetadataImage.MirrorEnds, until the loaded log has been compared with it
 	openTxns           int
 	wasShort           bool // as in cursor
+	lateStored         bool // as in cursor
 	history            metadata.MirrorHistory
 
 	settled    operations.MirrorState // the last state in which replica.Mirror.Settled held

@@ -109,7 +109,7 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 				break
 			}
 		}
-		if m.compacted && p.l.mirrorStatus(v, m).Unverified > 0 {
+		if slices.ContainsFunc(p.l.m.image().MirrorHistories(m.Topic), metadata.MirrorHistory.MayReviveKeys) {
 			p.object(m.Name, "", "it is unverified, so deleted keys could survive: "+
 				"run kserver link verify, and if it differs, delete the local topic for a new copy")
 		}

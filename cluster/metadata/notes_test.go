@@ -59,7 +59,7 @@ func TestLinkNotesAreStable(t *testing.T) {
 		l.Record(), Mirror{id, "c", id, "sealing", true, 3, 4, 5, 6}.Record(id), CutRecords(id, []Cut{{1, 2, 3, 4}})[0],
 		MirrorCurrentRecord(id, 7), MirrorFailureRecord(PartitionID{id, 2}, "why"), NewImage("").PromotedBy(&l).Set("t", ""),
 		MirrorEndsRecords(id, []int64{8, 9})[0],
-		NewImage("").MergeMirrorHistories(&Topic{ID: id, Partitions: make([]*Partition, 2)}, map[int32]MirrorHistory{1: {1, 2, 3, 4, 5}})[0],
+		NewImage("").MergeMirrorHistories(&Topic{ID: id, Partitions: make([]*Partition, 2)}, map[int32]MirrorHistory{1: {1, 2, 3, 4, 5, 6}})[0],
 	} {
 		c := r.(*ConfigRecord)
 		fmt.Fprintf(&got, "\n%s %s=%s;", c.Resource.Name, c.Name, *c.Value)
@@ -73,7 +73,7 @@ ID mirror.current=7;
 ID mirror.failure.2=why;
 link.ID t=;
 ID mirror.current.ends=8,9;
-ID mirror.histories=0,0,0,0,0,1,2,3,4,5;`, "ID", id.String())
+ID mirror.histories=0,0,0,0,0,0,1,2,3,4,5,6;`, "ID", id.String())
 	if got.String() != want {
 		t.Errorf("the notes are:%s\nwant:%s", &got, want)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -274,10 +275,11 @@ func (l *clusterLink) prepareSource() {
 	l.stopSourceClients()
 }
 
-// copyAgain deletes the stopped mirrors and the unverified compacted ones, as a refusal advises.
+// copyAgain deletes the stopped mirrors and those that may revive keys, as a refusal advises.
 func (l *clusterLink) copyAgain() {
 	for _, m := range l.status.Mirrors {
-		doubtful := m.Compacted && m.Unverified > 0
+		topic, exists := l.image.Topic(m.Topic)
+		doubtful := exists && slices.ContainsFunc(l.image.MirrorHistories(topic), metadata.MirrorHistory.MayReviveKeys)
 		if (l.stopped(m.Topic) || doubtful) && l.stateOf(m.Topic) == operations.Mirroring {
 			l.target.call(l.target.operator.anyNode(), clientPort, deleteTopics(m.Topic))
 			l.target.counts.Faults["second copy"]++

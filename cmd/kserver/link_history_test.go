@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kserver/internal/testkit"
 )
 
@@ -49,13 +51,35 @@ func TestUnverifiedLastsUntilAComparison(t *testing.T) {
 	}
 }
 
-func TestUnverifiedCompactedMirrorPreventsAPromotion(t *testing.T) {
+func TestUncomparedBatchPreventsNoPromotion(t *testing.T) {
 	t.Parallel()
 	s, u := linkOddSource(t, "compact")
 	s.change(func() { // compaction removes the last batch during an interruption
 		s.afterFetch = func() { s.batches = nil; s.add(1, "a") }
 	})
 	u.awaitOutput("1 unverified", words("link status prod")...)
+	u.contains(exitOK, "link promote prod", "it is unverified")
+}
+
+func TestLateFirstCopyNeedsAComparison(t *testing.T) {
+	t.Parallel()
+	s, u := newOddSource(t, "compact", 0), newBucketUser(t)
+	s.change(func() {
+		s.end, s.edit = 3, func(response kmsg.Response) {
+			if resp, ok := response.(*kmsg.DescribeConfigsResponse); ok {
+				r := &resp.Resources[0]
+				r.Configs = append(r.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: "delete.retention.ms", Value: new("1")})
+			}
+		}
+	})
+	node := u.startOne()
+	u.run(exitOK, words("link create prod --topics orders --source "+s.address.String())...)
+	u.awaitOutput("sends nothing for offset 1", words("link status prod")...) // that takes as long as a first copy may
+	s.change(func() { s.add(2, "b") })
+	u.prints("a\nb\n", words("consume orders -n 2")...)
+	node.kill()
+	u.ageHeartbeat()
+	startAll(node)
 	u.contains(exitFailed, "link promote prod", "deleted keys could survive")
 	u.run(exitOK, words("link verify prod")...)
 	u.run(exitOK, words("link promote prod")...)
