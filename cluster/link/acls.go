@@ -37,12 +37,12 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, c *catalog, 
 	return nil
 }
 
-// noteUnseen names the selected topics that only their ACLs show. The source may hide them from the link's user.
+// noteUnseen names the selected topics and prefixes that only their ACLs show. The source may hide them from the link's user.
 func (l *link) noteUnseen(listed map[acl.Binding]bool, c *catalog, s *survey) {
 	const reason = "it has ACLs at the source, but the link's user does not see it: if it exists, allow Read and DescribeConfigs on it"
-	unseen := map[string]bool{}
+	unseen, visible := map[string]bool{}, slices.Sorted(maps.Keys(c.topics))
 	for b := range listed {
-		if b.Resource == acl.Topic && b.Pattern == acl.Literal && b.Name != acl.Wildcard && c.topics[b.Name] == nil {
+		if b.Resource == acl.Topic && b.Name != acl.Wildcard && !covers(&b, visible) {
 			unseen[b.Name] = true
 		}
 	}

@@ -56,7 +56,10 @@ func concat(first, rest reasons) reasons {
 	return reasons{Total: first.Total + rest.Total, Items: listOf(first.Items, rest.Items).Items}
 }
 
-func (l *link) excluded(m *mirror) bool { return l.selects.excludes(m.Name) }
+// excluded reports whether the operator does without a mirror. That ends with a promotion that has checked it.
+func (l *link) excluded(m *mirror) bool {
+	return l.selects.excludes(m.Name) && (m.State == operations.Mirroring || m.Failover)
+}
 
 // missingRecords names the mirrors that may lack records even without lag.
 func (l *link) missingRecords(v *view) (o omissions) {
@@ -68,7 +71,7 @@ func (l *link) missingRecords(v *view) (o omissions) {
 			o.notice(m.Name, "", "it may lack records: it is unverified until kserver link verify finds it equal")
 		}
 		if l.excluded(m) {
-			o.notice(m.Name, "", "it is excluded, so a promotion cuts its mirror without checks, and later records stay at the source")
+			o.notice(m.Name, "", "it is excluded, so a promotion of all topics cuts it unchecked, and later records stay at the source")
 		} else if v.sync != nil && v.sync.Grown[m.Name] > 0 {
 			o.notice(m.Name, "", "the records that the source has past the cut")
 		}

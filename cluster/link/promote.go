@@ -60,7 +60,7 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 		result.Topics = append(result.Topics, m.Name)
 		change.Steps = append(change.Steps, metadata.MirrorStep{
 			Topic: m.ID, To: operations.MirrorStopping, Partitions: len(m.Partitions),
-			Failover: req.Action == operations.LinkFailover || l.excluded(m),
+			Failover: req.Action == operations.LinkFailover || p.waives(m.Name),
 		})
 	}
 	for _, m := range l.mirrors {
@@ -75,6 +75,9 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 
 func (p *promotion) selects(topic string) bool { return len(p.only) == 0 || p.only.match(topic) }
 
+// waives reports whether a topic is cut without checks, because the operator has excluded it and does not ask for it now.
+func (p *promotion) waives(topic string) bool { return len(p.only) == 0 && p.l.selects.excludes(topic) }
+
 func (p *promotion) mirrors() []*mirror {
 	return slices.DeleteFunc(p.l.mirrorsIn(operations.Mirroring), func(m *mirror) bool { return !p.selects(m.Name) })
 }
@@ -84,7 +87,7 @@ func (p *promotion) object(topic, group, format string, args ...any) {
 }
 
 // prove reads the source twice. If nothing has changed and the mirrors have it all, it copies the group offsets for the
-// last time. Otherwise it notes the faults. It returns the mirrors that it has checked, and the excluded ones.
+// last time. Otherwise it notes the faults. It returns the mirrors that it has checked, and the waived ones.
 func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	if p.l.State != operations.LinkActive {
 		return nil, stopf("the link is paused: resume it first")
@@ -120,7 +123,7 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	p.checkGroups(t, before, after)
 	err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly || len(p.faults) > 0)
 	p.omissions = merge(p.l.missingRecords(v), merge(p.omissions, after.omissions))
-	return append(mirrors, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return !p.l.excluded(m) })...), err
+	return append(mirrors, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return !p.waives(m.Name) })...), err
 }
 
 // checkUpgraded fails if a broker needs a producer reset at the cut. Some clients fail on that batch, so only a failover writes it.
@@ -141,13 +144,13 @@ func (p *promotion) observe(t *serial.Task) (*snapshot, error) {
 	}
 	p.omissions = omissions{notices: found.notices, unselected: found.unselected}
 	for _, r := range found.faults {
-		if r.Topic == "" || (p.selects(r.Topic) && !p.l.selects.excludes(r.Topic)) {
+		if r.Topic == "" || (p.selects(r.Topic) && !p.waives(r.Topic)) {
 			p.faults = append(p.faults, r)
 		} else {
 			p.notices = append(p.notices, r)
 		}
 	}
-	return p.l.takeSnapshot(t, slices.DeleteFunc(p.mirrors(), p.l.excluded), true)
+	return p.l.takeSnapshot(t, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return p.waives(m.Name) }), true)
 }
 
 func (p *promotion) checkPartition(own progress, key operations.Partition, before, after *snapshot) error {

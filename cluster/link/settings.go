@@ -64,7 +64,7 @@ func (s *selection) topic(name string) bool {
 	return s.topics.match(name) && !s.excludes(name) && (named || !providerTopics.MatchString(name))
 }
 
-// excludes reports whether the operator does without a topic. A mirror that exists keeps copying, but cannot prevent a promotion.
+// excludes reports whether the operator does without a topic. A mirror that exists keeps copying.
 func (s *selection) excludes(topic string) bool { return s.notTopics.match(topic) }
 
 func (s *selection) group(name string) bool {

@@ -142,6 +142,7 @@ func TestLinkPassesACanary(t *testing.T) {
 	source.run(exitOK, "topic", "delete", canary) // an obstacle that does not depend on timing
 	u.contains(exitFailed, "link promote prod", "topic "+canary, "--exclude-topics")
 	u.run(exitOK, words("link alter prod --exclude-topics "+canary)...)
+	u.contains(exitFailed, "link promote prod --topics "+canary, "topic "+canary)
 	u.contains(exitOK, "link promote prod", "3 topics promoted", "topic "+canary+": it is excluded")
 	u.contains(exitOK, "link status prod", canary+" 1 promoted by failover", "orders 1 promoted -")
 	u.run(exitOK, words("link delete prod")...)
@@ -214,9 +215,10 @@ func TestLinkNamesATopicThatOnlyItsACLsShow(t *testing.T) {
 	u := linkTargetFor(ann)
 	source.run(exitOK, words("topic create orders")...)
 	source.run(exitOK, words("acl add --user app --topic orders read")...)
+	source.run(exitOK, words("acl add --user app --topic pay- --prefixed read")...)
 	source.run(exitOK, words("acl add --user ann --cluster describe")...)
 	u.contains(exitOK, "link create prod --source-config ann.properties --topics .* --groups billing --acls --dry-run",
-		"topic orders: it has ACLs at the source")
+		"topic orders: it has ACLs at the source", "topic pay-: it has ACLs at the source")
 }
 
 func TestPausedLinkDoesNotKnowItsOmissions(t *testing.T) {

@@ -14,7 +14,7 @@ type LinkSettings struct {
 	Source       []string `json:"source,omitzero"`
 	SourceConfig string   `json:"source_config,omitempty"`
 	// Topics and ExcludeTopics select the topics that get a mirror. A change does not end existing mirrors,
-	// but a promotion cuts an excluded mirror as a failover does.
+	// but a promotion of all topics cuts an excluded mirror as a failover does.
 	Topics        []string `json:"topics"`
 	ExcludeTopics []string `json:"exclude_topics,omitzero"`
 	// Groups and ExcludeGroups select the groups whose offsets are copied. Without Groups, all are.
