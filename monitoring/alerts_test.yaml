@@ -65,7 +65,7 @@ tests:
       - {series: 'kserver_tier_download_errors_total{job="kserver", instance="a", cause="store"}', values: '0+1x480'}
       - {series: 'kserver_replica_damaged{job="kserver", instance="a"}', values: '0x100 1x10 0x368'}
       - {series: 'kserver_broker_time_seconds{job="kserver", instance="a"}', values: '1+60x480'}
-      - {series: 'kserver_controller_differing_setting{job="kserver", broker="4", key="k", value="1", others="2"}', values: '1x10 stale'}
+      - {series: 'kserver_controller_differing_setting{job="kserver", broker="4", key="k", value="1", others="2"}', values: '_x100 1x10 stale'}
       - {series: 'process_open_fds{job="kserver", instance="a"}', values: '100x480'}
       - {series: 'process_max_fds{job="kserver", instance="a"}', values: '1000x480'}
     promql_expr_test:
