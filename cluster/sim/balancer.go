@@ -112,6 +112,10 @@ func (w *world) unbalanced() string {
 	if b.State != operations.BalancerBalanced && !onlyPins || b.Outdated || b.Plan.Total+status.Moves.Total > 0 {
 		return fmt.Sprintf("%+v, with the moves %+v", b, status.Moves)
 	}
+	misplaced := func(p operations.StoreProblem) bool { return p.Misplaced } // such a broker is filled only later
+	if backup := status.Health.Backup; backup != nil && slices.ContainsFunc(backup.Problems, misplaced) {
+		return fmt.Sprint(backup.Problems)
+	}
 	return w.degraded()
 }
 
