@@ -74,7 +74,7 @@ func (w Writer) saveCommitted(offset int64, at logCut) (committed bool, err erro
 		return false, fmt.Errorf("cannot save the committed records from offset %d, which the leader lacks: %w", offset, err)
 	}
 	d.truncatedFiles.Add(1)
-	l.m.logger.Error("truncating committed records that the leader lacks: they are saved in "+truncatedSuffix+" files",
+	l.m.logger.Error("truncating committed records that the leader may lack: they are saved in "+truncatedSuffix+" files",
 		"topic", l.tp.Topic, "partition", l.tp.Partition, "from", offset, "highWatermark", highWatermark, "firstFile", path)
 	return true, nil
 }
