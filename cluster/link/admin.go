@@ -24,8 +24,9 @@ const (
 )
 
 var (
-	errTimeout = protocol.Errorf(protocol.RequestTimedOut, "The request has timed out. kserver link status shows whether it took effect.")
-	errBusy    = protocol.Errorf(protocol.RequestTimedOut, "The broker has too many requests about links. Try again.")
+	errTimeout = protocol.Errorf(protocol.RequestTimedOut, "The request has timed out. kserver link status shows whether it took effect. "+
+		"If the source has many thousands of groups, select fewer with --groups.")
+	errBusy = protocol.Errorf(protocol.RequestTimedOut, "The broker has too many requests about links. Try again.")
 )
 
 // request runs an operator's request unless limit others are running, and calls done once within operations.LinkTimeout.

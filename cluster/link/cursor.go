@@ -197,7 +197,8 @@ func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
 
 var (
 	errGap  = errors.New("a topic that is not compacted has a gap")
-	errLate = errors.New("its first copy has outlasted delete.retention.ms: it continues when the controller has marked it as unverified")
+	errLate = errors.New("its first copy has outlasted delete.retention.ms: it waits to be marked as unverified, " +
+		"for which all nodes must be upgraded")
 )
 
 // doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was probably compacted once.

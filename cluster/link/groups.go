@@ -14,7 +14,7 @@ import (
 )
 
 // groupsAtOnce limits the requests about single groups that are under way.
-const groupsAtOnce = 32
+const groupsAtOnce = 128
 
 // snapshot holds the offsets of the source's groups in some mirrors, and the ends that those mirrors' sources had afterwards.
 type snapshot struct {
@@ -40,6 +40,9 @@ func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *
 	listed, err := l.source.groups(t, l.selects, &s.omissions)
 	if err != nil {
 		return nil, err
+	}
+	if len(mirrors) == 0 { // no offset is needed, and a sample finds the missing permissions in time
+		listed = listed[:min(len(listed), 4*groupsAtOnce)]
 	}
 	total := 0
 	err = serial.Each(t, groupsAtOnce, listed, func(t *serial.Task, g *sourceGroup) error {

@@ -45,8 +45,16 @@ func (o omissions) list() reasons {
 	return concat(listOf(o.faults, o.conflicts, o.notices), o.unselected)
 }
 
+// listOf gives groups at most half of the list, because thousands of short-lived ones would displace the topics.
 func listOf(parts ...[]operations.Reason) (list reasons) {
+	groups := 0
 	for _, r := range slices.Concat(parts...) {
+		if r.Group != "" {
+			if groups++; groups > operations.MaxItems/2 {
+				list.Total++
+				continue
+			}
+		}
 		list.Add(r)
 	}
 	return list

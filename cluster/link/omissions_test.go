@@ -22,6 +22,18 @@ func TestLongListKeepsUrgentOmissions(t *testing.T) {
 	}
 }
 
+func TestGroupsLeaveRoomForTopics(t *testing.T) {
+	var o omissions
+	for range 2 * operations.MaxItems {
+		o.notice("orders", "billing", "notice")
+	}
+	topic := operations.Reason{Topic: "other"}
+	o.unselected.Add(topic)
+	if list := o.list(); list.Total != 2*operations.MaxItems+1 || !slices.Contains(list.Items, topic) {
+		t.Errorf("%d omissions, ending with %v", list.Total, list.Items[len(list.Items)-1])
+	}
+}
+
 func TestNewCoordinatorReportsUnknownOmissions(t *testing.T) {
 	if got := new(syncState).report(0, false).NotCopied; !slices.Contains(got.Items, unknownOmissions) {
 		t.Error(got)
