@@ -44,7 +44,7 @@ type mirrorLog struct {
 	own, theirs *committedLog
 	state       operations.MirrorState
 	cut         int64 // or noCut
-	caughtUp    bool
+	history     metadata.MirrorHistory
 }
 
 const noCut = math.MaxInt64
@@ -121,7 +121,7 @@ func (l *clusterLink) follow(image *metadata.MetadataImage) {
 	for t := range image.Topics() {
 		note, cuts, histories := image.Mirror(t), image.Cuts(t), image.MirrorHistories(t)
 		for i := range t.Partitions {
-			m := &mirrorLog{name: partition{t.Name, int32(i)}, state: note.State, cut: noCut, caughtUp: histories[i].CaughtUp > 0}
+			m := &mirrorLog{name: partition{t.Name, int32(i)}, state: note.State, cut: noCut, history: histories[i]}
 			m.own, m.theirs = l.target.checks.logOf(t, i), l.source.checks.logs[logID{note.SourceID, i}]
 			if t.Name == protocol.ConsumerOffsetsTopic {
 				l.offsetLogs = append(l.offsetLogs, m.own)
@@ -164,7 +164,8 @@ func (l *clusterLink) checkBatch(m *mirrorLog, b recordbatch.Batch, next int64) 
 
 // checkGap checks that a mirror skips only deleted records, and only in its first copy or with the operator's consent.
 func (l *clusterLink) checkGap(m *mirrorLog, from, to int64) {
-	if m.name.topic != trimmedTopic || to > l.trimmed || from > 0 && m.caughtUp && l.settings.SkipDeleted == nil {
+	firstCopy := m.history.CaughtUp == 0 || to <= m.history.OvertakenAt // a skip may be committed after its leader has caught up
+	if m.name.topic != trimmedTopic || to > l.trimmed || from > 0 && !firstCopy && l.settings.SkipDeleted == nil {
 		l.target.failf("%s: the mirror skips offsets %d to %d", m.name, from, to-1)
 	}
 }
