@@ -91,6 +91,9 @@ func (c *logCleaner) working(l *Log) bool {
 func (l *Log) toClean(now int64, expired bool) (t logToClean, err error) {
 	t = logToClean{log: l, aborts: l.cleanAborts.Load()}
 	cfg := l.cfg.Load()
+	if cfg.Mirror && l.snapshotUnreplicated() { // a failover may still replace a commit marker by an abort
+		return t, nil
+	}
 	cleaned := l.dir().cleanedTo(l.tp)
 	segments := l.segmentList()
 	sealed := segments[:len(segments)-1]

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"kserver/engine/producer"
@@ -98,5 +99,27 @@ func TestLogThatEndsBelowItsCutForgetsOnce(t *testing.T) {
 		if appendBatch(t, l, b).Duplicate || !appendBatch(t, l, b).Duplicate {
 			t.Errorf("sequence %d is not written exactly once", seq)
 		}
+	}
+}
+
+// A failover aborts a transaction whose commit marker was not replicated. Its records must not have replaced older ones by then.
+func TestMirrorDoesNotCompactByAnUnreplicatedMarker(t *testing.T) {
+	mem, cfg := vfs.NewMem(), compactedConfig()
+	cfg.Mirror = true
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	l := create(t, m, testTP, cfg)
+	appendKeyed(t, l, one("key", "older"))
+	appendKeyed(t, l, keyedBatch{records: []kv{{key: "key", value: "newer"}}, pid: 1, txn: true})
+	rollNow(t, l)
+	appendMarker(t, l, markerBatch(t, 1, 0, true, 0))
+	must(t, m.Close())
+	m = openManager(t, Config{FS: mem, Stepped: true})
+	defer m.Close()
+	l = create(t, m, testTP, cfg)
+	for _, replicated := range []bool{false, true} {
+		if compactNow(t, m); strings.Contains(string(readAll(t, l, 0)), "older") == replicated {
+			t.Errorf("the marker is replicated: %t\n%s", replicated, dump(t, l))
+		}
+		settle(t, l)
 	}
 }

@@ -30,6 +30,14 @@ func (l *Log) foreignEnd() int64 {
 	return 0
 }
 
+// snapshotUnreplicated reports whether the producer state may come from a snapshot above the high watermark. The markers
+// between the two then do not hold back the last stable offset.
+func (l *Log) snapshotUnreplicated() bool {
+	l.appendMu.LockBriefly()
+	defer l.appendMu.Unlock()
+	return l.highWatermark.Load() < l.producers.SnapshotAt
+}
+
 // lastOfProducers lists the last batch of every producer the log knows.
 func (l *Log) lastOfProducers() map[int64]producer.LastBatch {
 	l.appendMu.LockBriefly()
