@@ -28,8 +28,8 @@ func (c *Controller) misregistered(b *metadata.Broker) bool {
 }
 
 // takesReplicas reports whether new replicas may be placed on a broker.
-func (c *Controller) takesReplicas(b *metadata.Broker) bool {
-	return b.TakesReplicas() && !c.misregistered(b) && agreement.CheckEnforces(c.draft, b.ID) == nil
+func (c *Controller) takesReplicas(image *metadata.MetadataImage, b *metadata.Broker) bool {
+	return b.TakesReplicas() && !c.misregistered(b) && agreement.CheckEnforces(image, b.ID) == nil
 }
 
 // retireMisregistered moves the replicas of misregistered controllers to brokers, and unregisters the

@@ -52,7 +52,7 @@ func heldBackHint(image *metadata.MetadataImage) string {
 
 // fillsUnasked reports whether the controller may copy replicas to a broker of its own accord.
 func (c *Controller) fillsUnasked(b *metadata.Broker) bool {
-	return c.takesReplicas(b) && !c.draft.HeldBack(b.ID) && !c.hasOtherStore(b)
+	return c.takesReplicas(c.draft, b) && !c.draft.HeldBack(b.ID) && !c.hasOtherStore(b)
 }
 
 // hasOtherStore reports whether a broker's URL leads to the wrong object store, while another broker reaches the right one.

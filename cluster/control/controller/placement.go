@@ -86,7 +86,7 @@ func (c *Controller) newPlacer(image *metadata.MetadataImage) *placer {
 		if to.ID = b.ID; b.Rack != nil {
 			to.Rack = *b.Rack
 		}
-		if !c.takesReplicas(b) || image.Draining(b.ID) {
+		if !c.takesReplicas(image, b) || image.Draining(b.ID) {
 			to.State = placement.Closed
 		} else if !b.Active() || image.InMaintenance(b.ID) {
 			to.State = placement.Fenced

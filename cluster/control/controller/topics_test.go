@@ -236,7 +236,7 @@ func TestPlacement(t *testing.T) {
 		}
 	}
 	image := d.Image()
-	c := &Controller{draft: image, cfg: Config{Random: bytes.NewReader(bytes.Repeat([]byte{3}, 1000))}}
+	c := &Controller{cfg: Config{Random: bytes.NewReader(bytes.Repeat([]byte{3}, 1000))}}
 	partitions, err := c.newPlacer(image).add(nil, 60, 3)
 	if err != nil {
 		t.Fatal(err)
