@@ -14,6 +14,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/internal/lazy"
 	"kserver/protocol/operations"
 )
 
@@ -173,7 +174,7 @@ func linkChanges(before, after operations.LinkSettings) []command.Change {
 }
 
 // openRepetition matches a pattern that ends before the comma of a{1,2}.
-var openRepetition = regexp.MustCompile(`\{\d+$`)
+var openRepetition = lazy.Regexp(`\{\d+$`)
 
 // splitPatterns splits lists such as MirrorMaker's at each comma that follows a complete pattern. So a comma within brackets or
 // after a backslash is part of its pattern.
@@ -182,7 +183,7 @@ func splitPatterns(lists []string) (patterns []string) {
 		parts := strings.Split(list, ",")
 		for i, part := range parts {
 			_, err := regexp.Compile(part)
-			if incomplete := err != nil || openRepetition.MatchString(part); incomplete && i+1 < len(parts) {
+			if incomplete := err != nil || openRepetition().MatchString(part); incomplete && i+1 < len(parts) {
 				parts[i+1] = part + "," + parts[i+1]
 			} else {
 				patterns = append(patterns, strings.TrimSpace(part))

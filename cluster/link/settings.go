@@ -43,7 +43,7 @@ func (p patterns) without(name string) patterns {
 }
 
 // providerTopics matches the topics with which a cluster is monitored. Their producers never stop, and never move.
-var providerTopics = regexp.MustCompile(`^(__.*_canary(_state)?|__CruiseControlMetrics|_confluent-(telemetry-)?metrics)$`)
+var providerTopics = lazy.Regexp(`^(__.*_canary(_state)?|__CruiseControlMetrics|_confluent-(telemetry-)?metrics)$`)
 
 // selection holds the patterns of a link's settings.
 type selection struct{ topics, notTopics, groups, notGroups, skipDeleted patterns }
@@ -61,7 +61,7 @@ func newSelection(s *operations.LinkSettings) (_ selection, first error) {
 // topic reports whether a topic gets a mirror. A provider's topic needs a pattern that contains its name.
 func (s *selection) topic(name string) bool {
 	named := slices.ContainsFunc(s.topics, func(re *regexp.Regexp) bool { return strings.Contains(re.String(), name) })
-	return s.topics.match(name) && !s.excludes(name) && (named || !providerTopics.MatchString(name))
+	return s.topics.match(name) && !s.excludes(name) && (named || !providerTopics().MatchString(name))
 }
 
 // excludes reports whether the operator does without a topic. A mirror that exists keeps copying.
