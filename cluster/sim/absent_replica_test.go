@@ -119,6 +119,8 @@ func TestComparisonWaitsForAFencedFollower(t *testing.T) {
 				w.stopInTurn(a)
 				w.startInTurn(a)
 				w.heal()
+				current := func(r *checkedReplica) bool { return r.name == watched && r.state.LeaderEpoch == w.watchedState().LeaderEpoch }
+				w.runUntil("the follower knows its leader", func() bool { return slices.ContainsFunc(c.checked.replicas, current) })
 			}
 			for _, m := range w.withRole(controllerRole) {
 				w.net.Cut(c.id, m.id)
