@@ -120,7 +120,9 @@ func TestComparisonWaitsForAFencedFollower(t *testing.T) {
 				w.startInTurn(a)
 				w.runUntil("the preferred replica leads", func() bool { return w.watchedState().Leader == a.id })
 				w.heal()
-				current := func(r *checkedReplica) bool { return r.name == watched && r.state.LeaderEpoch == w.watchedState().LeaderEpoch }
+				current := func(r *checkedReplica) bool {
+					return r.name == watched && r.state.LeaderEpoch == w.watchedState().LeaderEpoch
+				}
 				w.runUntil("the follower knows its leader", func() bool { return slices.ContainsFunc(c.checked.replicas, current) })
 			}
 			for _, m := range w.withRole(controllerRole) {
