@@ -22,10 +22,15 @@ func (n *Node) composeSchemas() {
 	}
 	n.schemaStore = store.New(store.Config{
 		Log: n.schemaLog, Logger: n.logger, MaxBytes: n.cfg.Broker.Registry.MaxBytes, LoadBytes: n.cfg.Broker.Registry.LoadBytes,
-		ReservedID: func() int32 { return n.control.Image().ReservedSchemaID() },
+		Constraints: n.schemaConstraints,
 	})
 	n.schemaLog.MaxIDs = n.schemaStore.MaxIDs
 	n.validator = &schemacheck.Validator{Schemas: n.schemaStore}
+}
+
+func (n *Node) schemaConstraints() store.Constraints {
+	image := n.control.Image()
+	return store.Constraints{ReservedID: image.ReservedSchemaID(), LinkGap: image.SchemaGap(), Mirrored: image.MirrorsSchemas()}
 }
 
 // startSchemas makes a broker that serves the registry follow its topic, so that it knows the ids that the topic may lose.

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
@@ -76,6 +78,9 @@ func deletePausedMirrors(ctx context.Context, s *session, link string) ([]string
 		return nil, err
 	}
 	topics, err := deletableMirrors(ctx, s, l)
+	if err == nil && needsSchemas(l) {
+		err = keepSchemas(ctx, s, link)
+	}
 	if err != nil || len(topics) == 0 {
 		return nil, err
 	}
@@ -90,6 +95,23 @@ func deletePausedMirrors(ctx context.Context, s *session, link string) ([]string
 	return topics, failures.err()
 }
 
+// needsSchemas reports whether the link mirrors schemas that must outlast it: those of promoted topics, or this cluster's own.
+func needsSchemas(l operations.LinkStatus) bool {
+	schemas := mirrorsOf(l, []string{protocol.SchemasTopic})
+	moved := slices.ContainsFunc(l.Mirrors, func(m operations.MirrorStatus) bool { return m.State != operations.Mirroring })
+	return len(schemas) == 1 && schemas[0].State == operations.Mirroring && (moved || l.Settings.Failback)
+}
+
+func keepSchemas(ctx context.Context, s *session, link string) error {
+	change := operations.AlterLink{Action: operations.LinkFailover, Name: link, Topics: []string{protocol.SchemasTopic}}
+	if _, err := client.AlterLink(ctx, s.cluster.cl, change); err != nil {
+		return err
+	}
+	s.out.note("promoting %s, because the topics that stay may need its schemas", protocol.SchemasTopic)
+	_, err := awaitPromotion(s, link, change.Topics)
+	return err
+}
+
 // deletableMirrors returns the topics that are still mirroring. It fails if anything would keep the link from being deleted with them.
 func deletableMirrors(ctx context.Context, s *session, l operations.LinkStatus) (topics []string, err error) {
 	for _, m := range l.Mirrors {
@@ -99,6 +121,7 @@ func deletableMirrors(ctx context.Context, s *session, l operations.LinkStatus) 
 			return nil, client.Failf(client.ExitFailed, "topic %s is being promoted: wait until that is complete", m.Topic)
 		}
 	}
+	topics = slices.DeleteFunc(topics, func(topic string) bool { return topic == protocol.SchemasTopic && needsSchemas(l) })
 	if err := checkNoneHidden(l); err != nil || len(topics) == 0 {
 		return nil, err
 	}

@@ -65,3 +65,8 @@ func OnlyCompacts(overrides map[string]string) bool {
 
 // SchemasTopic is replicated like the offsets topic. It is not in InternalTopics, because it may belong to another registry.
 var SchemasTopic = InternalTopic{Name: protocol.SchemasTopic, FactorKey: "offsets.topic.replication.factor"}
+
+// SchemasDurability returns the overrides that protect _schemas from the broker's defaults: a lost record would free its schema id.
+func SchemasDurability() map[string]string {
+	return map[string]string{keyCleanupPolicy: "compact", "unclean.leader.election.enable": "false", "flush.messages": "1"}
+}

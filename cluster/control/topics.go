@@ -96,12 +96,9 @@ func (p *Plane) internalTopic(name string) (membership.Topic, error) {
 			"cleanup.policy": "compact", "compression.type": "uncompressed", "unclean.leader.election.enable": "false",
 			"segment.bytes": strconv.Itoa(cfg.Txns.SegmentBytes),
 		}
-	case protocol.SchemasTopic: // a lost record would free its schema id, whatever the broker's defaults are
-		t.Partitions = 1
-		t.Configs = map[string]string{
-			"cleanup.policy": "compact", "unclean.leader.election.enable": "false", "flush.messages": "1",
-			"max.message.bytes": strconv.Itoa(schemasBatchBytes), "segment.bytes": strconv.Itoa(schemasSegmentBytes),
-		}
+	case protocol.SchemasTopic:
+		t.Partitions, t.Configs = 1, configs.SchemasDurability()
+		t.Configs["max.message.bytes"], t.Configs["segment.bytes"] = strconv.Itoa(schemasBatchBytes), strconv.Itoa(schemasSegmentBytes)
 	case protocol.ShareGroupStateTopic: // its coordinator deletes the records that it no longer needs
 		t.Partitions = cfg.Shares.StatePartitions
 		t.Configs = map[string]string{

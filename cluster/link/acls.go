@@ -59,8 +59,9 @@ func restricts(c metadata.ACLChange) bool { return c.Remove != (c.Permission == 
 // It names the resources whose ACLs it leaves out.
 func (l *link) planACLs(listed map[acl.Binding]bool, s *survey) []metadata.ACLChange {
 	var changes []metadata.ACLChange
-	// These topics never get a mirror, so they count as local before they exist.
+	// Only the brokers write these topics here, so they count as local, even before they exist.
 	local := []string{protocol.ConsumerOffsetsTopic, protocol.TransactionStateTopic, protocol.ShareGroupStateTopic, protocol.SchemasTopic}
+	mirrored := slices.DeleteFunc(slices.Clone(s.mirrored), func(name string) bool { return slices.Contains(local, name) })
 	image, named := l.m.image(), map[operations.Reason]bool{}
 	for t := range image.Topics() {
 		local = append(local, t.Name)
@@ -70,7 +71,7 @@ func (l *link) planACLs(listed map[acl.Binding]bool, s *survey) []metadata.ACLCh
 		if image.ACLs().Has(b) {
 			continue
 		}
-		if l.concerns(&b, s.mirrored, local) {
+		if l.concerns(&b, mirrored, local) {
 			changes = append(changes, metadata.ACLChange{Binding: b})
 		} else if r := omittedACL(&b); !named[r] {
 			named[r] = true

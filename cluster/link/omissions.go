@@ -71,6 +71,7 @@ func (l *link) excluded(m *mirror) bool {
 
 // missingRecords names the mirrors that may lack records even without lag.
 func (l *link) missingRecords(v *view) (o omissions) {
+	l.missingSchemas(&o)
 	for _, m := range l.mirrors {
 		if m.StartMs != 0 {
 			o.unselected.Add(operations.Reason{Topic: m.Name, Reason: "its records before --start-time"})

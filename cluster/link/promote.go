@@ -24,6 +24,8 @@ type promotion struct {
 	req *operations.AlterLink
 	// only selects the topics, unless it is empty.
 	only patterns
+	// schemas adds _schemas to them.
+	schemas bool
 	omissions
 }
 
@@ -37,7 +39,8 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 			return nil, protocol.Errorf(protocol.ResourceNotFound, "The link has no mirror that matches %s.", only[i])
 		}
 	}
-	p, change := &promotion{l: l, req: req, only: only}, &metadata.LinkChange{Link: l.Link, ValidateOnly: req.ValidateOnly}
+	p := &promotion{l: l, req: req, only: only, schemas: l.takesSchemas(only)}
+	change := &metadata.LinkChange{Link: l.Link, ValidateOnly: req.ValidateOnly}
 	mirrors, ends := p.mirrors(), len(only) == 0 && l.State != operations.LinkEnded
 	result := &operations.LinkAltered{}
 	if req.Action == operations.LinkPromote && (len(mirrors) > 0 || ends) {
@@ -70,13 +73,20 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 	}
 	result.Topics = slices.Compact(slices.Sorted(slices.Values(result.Topics)))
 	_, err = l.m.change(t, change)
+	if err == nil && !req.ValidateOnly && len(mirrors) > 0 && l.m.image().SchemaGap() == 0 {
+		result.NotCopied = concat(listOf([]operations.Reason{{Reason: idsUnreserved}}), result.NotCopied)
+	}
 	return result, err
 }
 
-func (p *promotion) selects(topic string) bool { return len(p.only) == 0 || p.only.match(topic) }
+func (p *promotion) selects(topic string) bool {
+	return len(p.only) == 0 || p.only.match(topic) || (p.schemas && topic == protocol.SchemasTopic)
+}
 
 // waives reports whether a topic is cut without checks, because the operator has excluded it and does not ask for it now.
-func (p *promotion) waives(topic string) bool { return len(p.only) == 0 && p.l.selects.excludes(topic) }
+func (p *promotion) waives(topic string) bool {
+	return p.l.selects.excludes(topic) && !p.only.match(topic)
+}
 
 func (p *promotion) mirrors() []*mirror {
 	return slices.DeleteFunc(p.l.mirrorsIn(operations.Mirroring), func(m *mirror) bool { return !p.selects(m.Name) })

@@ -32,6 +32,10 @@ type survey struct {
 	aclsDiffer bool
 }
 
+func (s *survey) add(fresh string) {
+	s.mirrored, s.fresh = append(s.mirrored, fresh), append(s.fresh, fresh)
+}
+
 // syncTopics copies the ACLs, and then new topics, partitions and settings.
 func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 	change := metadata.LinkChange{Link: l.Link, Write: validateOnly, ValidateOnly: validateOnly}
@@ -60,6 +64,7 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 		omitted[r.Topic] = true
 	}
 	s.mirrored = slices.DeleteFunc(s.mirrored, func(name string) bool { return omitted[name] })
+	s.excuseSchemas()
 	return s, aclErr
 }
 
@@ -86,7 +91,7 @@ func (l *link) survey(c *catalog) (s survey) {
 			}
 		case protocol.IsInternalTopic(name):
 		case name == protocol.SchemasTopic:
-			s.notice(name, "", "copy schemas with kserver schema import")
+			l.surveySchemas(&s)
 		case c.topics[name].internal:
 			s.notice(name, "", "it is internal to the source")
 		case !l.selects.topic(name):
@@ -96,7 +101,7 @@ func (l *link) survey(c *catalog) (s survey) {
 		case exists && (!l.Settings.Failback || m.ReadOnly()):
 			s.fault(name, "", errLocalTopic)
 		default:
-			s.mirrored, s.fresh = append(s.mirrored, name), append(s.fresh, name)
+			s.add(name)
 		}
 	}
 	for _, re := range unmatched {
@@ -133,7 +138,11 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey) (wanted []metad
 		}
 		local, exists := l.m.image().Topic(name)
 		_, fresh := slices.BinarySearch(s.fresh, name)
-		if err = cmp.Or(theirs.err, err); err == nil && exists && fresh {
+		switch err = cmp.Or(theirs.err, err); {
+		case err != nil || !fresh:
+		case name == protocol.SchemasTopic:
+			err = l.planSchemas(t, c, &returning, &want)
+		case exists:
 			err = returning.adopt(t, local, &want)
 		}
 		if err != nil {

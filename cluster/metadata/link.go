@@ -2,12 +2,14 @@ package metadata
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"iter"
 	"slices"
 	"strconv"
 	"strings"
 
+	"kserver/protocol"
 	"kserver/protocol/operations"
 	"kserver/security/acl"
 )
@@ -96,6 +98,23 @@ func (l *Link) Removal(m *MetadataImage) []Record {
 
 // PromotedBy has a note for the name of each topic that l has stopped copying. It never copies such a topic again.
 func (m *MetadataImage) PromotedBy(l *Link) Notes { return m.Notes("link." + l.ID.String()) }
+
+var noteSchemaGap = note{"cluster", "link.schema.gap"}
+
+// SchemaGap returns a positive number that is l's own; see catalog.Catalog.Linked.
+func (l *Link) SchemaGap() int32 { return int32(binary.BigEndian.Uint32(l.ID[:])>>1 | 1) }
+
+// SchemaGapRecord returns the record that keeps the ids of new schemas away from those of l's source.
+func (l *Link) SchemaGapRecord() Record { return noteSchemaGap.setInt(int64(l.SchemaGap())) }
+
+// SchemaGap returns that of the last link that was created or has promoted a topic, or 0.
+func (m *MetadataImage) SchemaGap() int32 { return int32(noteSchemaGap.intIn(m)) }
+
+// MirrorsSchemas reports whether only a link may write the topic of the schema registry.
+func (m *MetadataImage) MirrorsSchemas() bool {
+	t, exists := m.Topic(protocol.SchemasTopic)
+	return exists && m.Mirror(t).ReadOnly()
+}
 
 // ACLID returns the id that l gives to its copy of an ACL. Later links to the same source recognize it too.
 func (l *Link) ACLID(b *acl.Binding) UUID {

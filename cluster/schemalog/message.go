@@ -107,7 +107,8 @@ func (p *page) records(from int64) store.Records {
 					yield(catalog.Record{}, fmt.Errorf("cannot read %s at offset %d: %w", protocol.SchemasTopic, b.BaseOffset(), err))
 					return
 				}
-				if skipped--; b.BaseOffset()+int64(r.OffsetDelta) >= from && !yield(catalog.Record{Key: r.Key, Value: r.Value}, nil) {
+				record := catalog.Record{Key: r.Key, Value: r.Value, Offset: b.BaseOffset() + int64(r.OffsetDelta)}
+				if skipped--; record.Offset >= from && !yield(record, nil) {
 					return
 				}
 			}

@@ -247,3 +247,17 @@ func TestReserveLostIDs(t *testing.T) {
 		}
 	}
 }
+
+// Of two nodes of Redpanda's registry that give the same id, the one that writes first wins.
+func TestRecordAtAnotherOffsetDoesNotCount(t *testing.T) {
+	c := New()
+	for offset, name := range []string{"int", "long"} {
+		err := c.Apply(Record{
+			Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1,"seq":0,"node":%d}`, name, offset),
+			Value: fmt.Appendf(nil, `{"subject":%q,"version":1,"id":1,"schema":"\"%[1]s\""}`, name), Offset: int64(offset),
+		})
+		if (err == nil) != (offset == 0) || c.Size().Versions != 1 {
+			t.Errorf("%d versions after offset %d: %v", c.Size().Versions, offset, err)
+		}
+	}
+}

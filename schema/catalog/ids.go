@@ -140,7 +140,7 @@ func maxIDRecord(context string, id int32) Record {
 
 func (c *Catalog) applyMaxID(k key, value []byte) error {
 	context, name := Split(k.Subject)
-	if name != maxIDName && k.Subject != reservedIDName {
+	if name != maxIDName && k.Subject != reservedIDName && k.Subject != linkGapName {
 		return nil
 	}
 	var v subjectValue // a tombstone records no id, so Repairs writes the record again
@@ -149,13 +149,16 @@ func (c *Catalog) applyMaxID(k key, value []byte) error {
 			return fmt.Errorf("invalid record of the highest id: %w", err)
 		}
 	}
-	if name == reservedIDName {
+	switch name {
+	case reservedIDName:
 		c.reserved = max(c.reserved, v.MaxID)
-		return nil
+	case linkGapName:
+		c.linkGap = v.MaxID
+	default:
+		c.raiseID(context, v.MaxID)
+		ids, _ := c.ids.get(context)
+		c.ids.set(c.owner, context, idRange{ids.max, max(v.MaxID, 0)})
 	}
-	c.raiseID(context, v.MaxID)
-	ids, _ := c.ids.get(context)
-	c.ids.set(c.owner, context, idRange{ids.max, max(v.MaxID, 0)})
 	return nil
 }
 

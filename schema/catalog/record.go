@@ -14,7 +14,11 @@ import (
 )
 
 // Record is a record of _schemas. A nil Value is a tombstone.
-type Record struct{ Key, Value []byte }
+type Record struct {
+	Key, Value []byte
+	// Offset is 0 unless the record was read from the log.
+	Offset int64
+}
 
 // The types of keys.
 const (
@@ -33,6 +37,8 @@ type key struct {
 	Subject string `json:"subject"`
 	Version int32  `json:"version"`
 	Context string `json:"context"`
+	// Seq is the offset at which Redpanda's registry meant to write the record. If another writer came first, it does not count.
+	Seq *int64 `json:"seq"`
 }
 
 type schemaValue struct {
@@ -69,7 +75,7 @@ func (k key) String() string {
 	return `{"keytype":"` + k.Type + `","subject":` + quote(k.Subject) + `,"magic":0}`
 }
 
-func (k key) record(value any) Record { return Record{[]byte(k.String()), marshal(value)} }
+func (k key) record(value any) Record { return Record{Key: []byte(k.String()), Value: marshal(value)} }
 
 func (e *entry) key() key { return key{Type: keySchema, Subject: e.subject, Version: e.version} }
 
@@ -116,6 +122,9 @@ func (c *Catalog) Apply(r Record) error {
 	}
 	if len(r.Value) == 0 {
 		r.Value = nil // Karapace has written empty values as tombstones
+	}
+	if k.Seq != nil && *k.Seq < r.Offset && r.Value != nil {
+		return fmt.Errorf("it was meant for offset %d, where another change came first", *k.Seq)
 	}
 	var apply func(key, []byte) error
 	switch k.Type {

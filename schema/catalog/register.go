@@ -56,6 +56,10 @@ func (c *Catalog) Register(r Request) (Version, []Record, error) {
 			return previous.export(), nil, nil // an unchanged producer must not stop
 		}
 	}
+	var records []Record
+	if err == nil && mode != Import {
+		records, err = c.passSourceIDs(e)
+	}
 	if err == nil {
 		err = c.checkGUID(e)
 	}
@@ -67,7 +71,7 @@ func (c *Catalog) Register(r Request) (Version, []Record, error) {
 			return Version{}, nil, invalidSchema(err)
 		}
 	}
-	records := []Record{e.record()}
+	records = append(records, e.record())
 	if e.context != defaultContext && !c.declared.has(e.context) {
 		records = append(records, contextRecord(e.context))
 	}

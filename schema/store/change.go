@@ -20,6 +20,9 @@ const (
 	maxBatchBytes = 1 << 20
 )
 
+var errMirrored = &catalog.Error{Code: catalog.NotPermitted, Message: "The registry is read-only, because a cluster link copies " +
+	"its schemas. Make the change at the link's source, or first run kserver link promote or failover with --topics _schemas."}
+
 // writer lets one change of this node write at a time, in the order of arrival.
 type writer struct {
 	waiting atomic.Int64  // bytes
@@ -48,7 +51,11 @@ func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catal
 	planOnce := func(c *catalog.Catalog) (_ []catalog.Record, err error) {
 		if c != planned {
 			planned = nil
-			if records, err = plan(c.Above(s.config.ReservedID())); err == nil {
+			demands := s.config.Constraints()
+			if records, err = plan(c.Above(demands.ReservedID).Linked(demands.LinkGap)); len(records) > 0 && demands.Mirrored {
+				return nil, errMirrored
+			}
+			if err == nil {
 				planned = c
 			}
 		}

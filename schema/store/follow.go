@@ -213,7 +213,7 @@ func (f *follower) publish() {
 	}
 	f.config.Logger.Error("the log of schemas has lost schemas: their ids stay reserved, and can be imported again", "maxIDs", lost)
 	// Other nodes may not have seen the ids. An empty log is left alone: a write would create a topic that was deleted.
-	if f.at.Offset > 0 {
+	if f.at.Offset > 0 && !f.config.Constraints().Mirrored {
 		f.running.Go(f.repair)
 	}
 }

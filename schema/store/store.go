@@ -37,10 +37,18 @@ type Config struct {
 	// MaxBytes is the size of the catalog above which new versions are refused. A log that others have written
 	// is loaded up to twice that size, or twice LoadBytes if that is more. 0 means 512 MiB.
 	MaxBytes, LoadBytes int64
-	// ReservedID returns the id up to which no new schema gets one, in any context. It may be nil.
-	ReservedID func() int32
+	// Constraints may be nil.
+	Constraints func() Constraints
 	// Timeout limits a call whose context does not end earlier. 0 means 30 s.
 	Timeout time.Duration
+}
+
+// Constraints are what the cluster's metadata demands of changes.
+type Constraints struct {
+	// ReservedID and LinkGap are the arguments of catalog.Catalog.Above and Linked.
+	ReservedID, LinkGap int32
+	// Mirrored means that a cluster link writes the log, so that nothing else can.
+	Mirrored bool
 }
 
 // Store is safe for concurrent use.
@@ -85,8 +93,8 @@ func New(config Config) *Store {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.MaxBytes = cmp.Or(config.MaxBytes, 512<<20)
 	config.Timeout = cmp.Or(config.Timeout, 30*time.Second)
-	if config.ReservedID == nil {
-		config.ReservedID = func() int32 { return 0 }
+	if config.Constraints == nil {
+		config.Constraints = func() Constraints { return Constraints{} }
 	}
 	s := &Store{
 		config: config, wake: make(chan struct{}, 1), writer: writer{turn: make(chan struct{}, 1)}, parser: make(chan struct{}, 1),

@@ -83,6 +83,10 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 	if err = cmp.Or(err, aclErr, stepErr); err != nil {
 		return nil, nil, err
 	}
+	promotes := slices.ContainsFunc(change.Steps, func(s metadata.MirrorStep) bool { return s.To == operations.MirrorStopping })
+	if l.Revision == 0 || promotes {
+		records = append(records, l.SchemaGapRecord())
+	}
 	topics, refused := c.planMirrors(image, l, change.Topics)
 	if records = slices.Concat(records, acls, topics, steps); change.Write {
 		records = append(records, next.Record()) // last, because many notes may take several batches

@@ -159,6 +159,9 @@ func (c *Controller) planNewMirror(
 		create.ReplicationFactor = max(c.cfg.ReplicationFactor, int16(min(want.Replicas, brokers)))
 	}
 	settings := maps.Collect(maps.All(l.Settings.Configs))
+	if want.Name == protocol.SchemasTopic { // the link's own settings are meant for the topics of applications
+		settings = configs.SchemasDurability()
+	}
 	if maps.Copy(settings, want.Configs); configs.MirrorCompacted(settings) { // it cannot be tiered, and needs all its keys
 		maps.DeleteFunc(settings, func(key, _ string) bool { return key == tieringKey || strings.HasPrefix(key, "local.retention.") })
 	} else {

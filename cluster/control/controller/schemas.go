@@ -6,6 +6,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // CheckSchemaSettings returns an error if a topic may not get these overrides: they would validate schemas
@@ -54,7 +55,26 @@ func holdsRegistry(image *metadata.MetadataImage, t *metadata.Topic) bool {
 	return t.Name == protocol.SchemasTopic && len(t.Partitions) == 1 && configs.OnlyCompacts(t.Configs) && image.ServesSchemaRegistry()
 }
 
+// checkRegistryDeletion lets the registry's topic go only if it is a mere copy: a mirror that no promoted topic depends on.
+func checkRegistryDeletion(image *metadata.MetadataImage, t *metadata.Topic) *protocol.Error {
+	m := image.Mirror(t)
+	if m.State != operations.Mirroring {
+		return errDeleteRegistry
+	}
+	if inPlace := m.FirstEpoch == 0; inPlace {
+		return errDeleteMirroredRegistry
+	}
+	for other := range image.Topics() {
+		if o := image.Mirror(other); o.SourceCluster == m.SourceCluster && o.State != operations.Mirroring {
+			return errDeleteMirroredRegistry
+		}
+	}
+	return nil
+}
+
 var (
+	errDeleteMirroredRegistry = protocol.Errorf(protocol.PolicyViolation, "Topics that stay may need the schemas in the mirror %[1]s. "+
+		"Keep it with kserver link failover --topics %[1]s.", protocol.SchemasTopic)
 	errDeleteRegistry = protocol.Errorf(protocol.PolicyViolation, "The topic %s holds the schema registry: without it, records "+
 		"cannot be read, and their schema ids are given again. To delete it, first restart all brokers without schema.registry.listeners, "+
 		"and decommission those that stay stopped.",

@@ -65,7 +65,7 @@ func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) 
 		}
 		t, err := findDeletable(image, ref, names, ids)
 		if err == nil && holdsRegistry(image, t) {
-			err = errDeleteRegistry
+			err = checkRegistryDeletion(image, t)
 		}
 		if err == nil {
 			err = policy.CheckUnprotected(image, t.Name, "be deleted")

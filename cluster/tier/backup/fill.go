@@ -115,6 +115,7 @@ func (s *Service) fence(r *replica.Restoration, c *copies, changed bool) error {
 // finish lets a partition serve. If it is _schemas and has lost records, it first reserves their ids. The reservation is
 // a record, so a leader that has failed before Finish leaves either that or a log which must be restored again.
 func (s *Service) finish(r *replica.Restoration, storedEnd int64, lost bool) error {
+	lost = lost && !s.cfg.LatestImage().MirrorsSchemas() // a link copies them again, to the same offsets
 	if tp := r.TopicPartition(); lost && tp.Topic == protocol.SchemasTopic && tp.Partition == 0 && r.Log().Config().Compact {
 		batch, err := s.cfg.ReserveSchemaIDs(r.Log())
 		if err == nil {
