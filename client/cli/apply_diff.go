@@ -170,7 +170,11 @@ func (cc *clusterClient) createTopic(
 
 func (d *differ) warnOfDropped(t ManifestTopic, keys []string) {
 	for _, key := range keys {
-		d.out.note("warning: %s: %s is left out, because Kafka 4 has removed it", t.Where, key)
+		reason := "Kafka 4 has removed it"
+		if removedKeys[key] == nil {
+			reason = "only Redpanda has it"
+		}
+		d.out.note("warning: %s: %s is left out, because %s", t.Where, key, reason)
 	}
 }
 
@@ -198,7 +202,7 @@ func (d *differ) alterTopic(ctx context.Context, have, want ManifestTopic) {
 	for _, key := range slices.Sorted(maps.Keys(want.Inherited)) {
 		switch _, own := config[key]; {
 		case own:
-		case sameValue(have.described[key], want.Inherited[key]):
+		case satisfies(key, have.described[key], want.Inherited[key]):
 			delete(have.Config, key) // --prune must not undo what the creation has carried
 		default:
 			d.out.note("warning: %s: topic %s has %s=%s, but inherited %s when it was exported; to set that, move it to config",
@@ -263,7 +267,7 @@ func (d *differ) compareValues(part *command.PlanPart, kind, name string, have, 
 		switch old, ok := have[key]; {
 		case !ok:
 			part.Add(key, want[key])
-		case !sameValue(old, want[key]):
+		case !satisfies(key, old, want[key]):
 			part.Change(key, old, want[key])
 		default:
 			continue

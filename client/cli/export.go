@@ -26,6 +26,7 @@ out, and so is the section acls if the cluster has no authorizer.
 
 "inherited" lists what a topic has from its brokers, if that is not Kafka's default and decides which
 records it accepts and keeps. kserver apply sets such a value on a new topic that would get another.
+Values that Kafka 4 refuses, such as Redpanda's delete.retention.ms=-1, are translated.
 
 The command fails if ACLs hide anything from you, or may do so. With --partial it prints what you may
 see, and lists the rest under "incomplete". kserver apply deletes nothing with such a file.`
@@ -54,9 +55,12 @@ func newExportCommand(environ []string) *cobra.Command {
 			m.Incomplete = append(m.Incomplete, err.Error())
 			s.out.note("warning: the file is incomplete: %v", err)
 		}
-		var uncarried []string
+		var uncarried, translated []string
 		for _, t := range m.Topics {
-			uncarried = append(uncarried, t.uncarried...)
+			uncarried, translated = append(uncarried, t.uncarried...), append(translated, t.translate()...)
+		}
+		if slices.Sort(translated); len(translated) > 0 {
+			s.out.note("the file has Kafka's form of these values: %s", visible(strings.Join(slices.Compact(translated), ", ")))
 		}
 		if slices.Sort(uncarried); len(uncarried) > 0 {
 			s.out.note("the file lacks these inherited values: %s", strings.Join(slices.Compact(uncarried), ", "))

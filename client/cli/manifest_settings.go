@@ -2,10 +2,12 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
 	"kserver/client/command"
+	"kserver/internal/dialect"
 )
 
 // carriedDefaults are Kafka's defaults for the settings that decide which records a topic accepts and keeps. If a topic inherits
@@ -31,11 +33,32 @@ var removedKeys = map[string][]string{
 	"message.timestamp.difference.max.ms": {timestampBeforeKey, timestampAfterKey},
 }
 
-// ownSettings returns t.Config for a cluster that describes the topic with the given values, and the removed keys that it lacks.
+// redpandaKeys are the beginnings of the topic settings that only Redpanda has. None of them makes a topic keep more records.
+var redpandaKeys = []string{"redpanda.", "retention.local.target.", "initial.retention.local.target.", "flush.bytes"}
+
+// translate replaces the values that Kafka 4 refuses, and returns a line for each.
+func (t ManifestTopic) translate() (changes []string) {
+	for _, settings := range []map[string]string{t.Config, t.Inherited} {
+		for key, value := range settings {
+			if settings[key] = dialect.Setting(key, value); settings[key] != value {
+				changes = append(changes, fmt.Sprintf("%s=%s as %q", key, value, settings[key]))
+			}
+		}
+	}
+	return changes
+}
+
+// satisfies reports whether a topic's value is the wanted one, or what an export translates to it.
+func satisfies(key, have, want string) bool {
+	return sameValue(have, want) || sameValue(dialect.Setting(key, have), want)
+}
+
+// ownSettings returns t.Config for a cluster that describes the topic with the given values, and the keys of old releases and of
+// Redpanda that the cluster lacks.
 func (t ManifestTopic) ownSettings(described map[string]string) (config map[string]string, dropped []string) {
 	config = make(map[string]string)
 	for _, key := range slices.Sorted(maps.Keys(t.Config)) {
-		if _, known := described[key]; known || removedKeys[key] == nil {
+		if _, known := described[key]; known || (removedKeys[key] == nil && !hasAnyPrefix(key, redpandaKeys)) {
 			config[key] = t.Config[key]
 			continue
 		}
@@ -47,13 +70,13 @@ func (t ManifestTopic) ownSettings(described map[string]string) (config map[stri
 	return config, dropped
 }
 
-// Settings returns the settings with which to create the topic, and the removed keys that are left out. described are the values
+// Settings returns the settings with which to create the topic, and the keys that are left out. described are the values
 // that the topic would have without t.Inherited, or nil if they are unknown.
 func (t ManifestTopic) Settings(described map[string]string) (config map[string]string, dropped []string) {
 	config, dropped = t.ownSettings(described)
 	for key, value := range t.Inherited {
 		_, own := config[key]
-		if there, known := described[key]; !own && (!known || !sameValue(there, value)) {
+		if there, known := described[key]; !own && (!known || !satisfies(key, there, value)) {
 			config[key] = value
 		}
 	}

@@ -9,15 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/internal/dialect"
 	"kserver/internal/serial"
 )
 
-const (
-	// topicsPerRequest keeps a DescribeConfigs response small.
-	topicsPerRequest = 500
-	// minSegmentBytes is the least that Kafka 4.0 and kserver accept.
-	minSegmentBytes = 1 << 20
-)
+// topicsPerRequest keeps a DescribeConfigs response small.
+const topicsPerRequest = 500
 
 // oldTimestampKey limits timestamps in both directions before Kafka 4.0.
 const oldTimestampKey = "message.timestamp.difference.max.ms"
@@ -46,13 +43,13 @@ func (s *source) settings(t *serial.Task, names []string) (answers[string, map[s
 	return found, nil
 }
 
-// settingsIn translates the settings of any release of Kafka to those of this broker.
+// settingsIn translates the settings of any source to those of this broker.
 func settingsIn(described []kmsg.DescribeConfigsResponseResourceConfig, keys []string) (map[string]string, error) {
 	const maxValueBytes = 100
 	settings := map[string]string{}
 	for _, c := range described {
 		if c.Value != nil && len(*c.Value) <= maxValueBytes && slices.Contains(keys, c.Name) {
-			settings[c.Name] = *c.Value
+			settings[c.Name] = dialect.Setting(c.Name, *c.Value)
 		}
 	}
 	for _, key := range []string{"cleanup.policy", "retention.ms"} { // a local default could delete records after the promotion
@@ -68,10 +65,5 @@ func settingsIn(described []kmsg.DescribeConfigsResponseResourceConfig, keys []s
 		}
 	}
 	delete(settings, oldTimestampKey)
-	for key, least := range map[string]int64{"retention.ms": -1, "segment.bytes": minSegmentBytes} {
-		if n, err := strconv.ParseInt(settings[key], 10, 64); err == nil {
-			settings[key] = strconv.FormatInt(max(n, least), 10)
-		}
-	}
 	return settings, nil
 }

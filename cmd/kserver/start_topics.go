@@ -78,7 +78,7 @@ func readStartTopics(file string, environ []string, logger *slog.Logger, invalid
 	for _, topic := range m.Topics {
 		var dropped []string
 		if topic.Config, dropped = topic.Settings(nil); len(dropped) > 0 {
-			logger.Warn("settings that Kafka 4 has removed are left out", "topic", topic.Name, "keys", dropped)
+			logger.Warn("settings that Kafka 4 does not have are left out", "topic", topic.Name, "keys", dropped)
 		}
 		t.file = append(t.file, topic)
 	}
