@@ -49,7 +49,8 @@ var foreignLayouts = sync.OnceValue(func() map[[2]int16]*layout {
 // after the correlation id. The error wraps ErrMalformed.
 func CheckForeign(key, version int16, response []byte) error {
 	l, ok := foreignLayouts()[[2]int16{key, version}]
-	c := checker{flexible: ok && l.flexible, extraElements: maxForeignBytes / wordBytes}
+	// Only the memory counts: a vendor may add a tag of its own to every partition.
+	c := checker{flexible: ok && l.flexible, extraElements: maxForeignBytes / wordBytes, extraTags: maxForeignBytes / unknownTagBytes}
 	if c.flexible && key != KeyApiVersions {
 		response, ok = c.tags(nil, response)
 	}

@@ -265,6 +265,7 @@ type checker struct {
 	elements      int  // array elements so far
 	extraElements int  // allowed beyond MaxElements
 	unknownTags   int
+	extraTags     int // allowed beyond maxUnknownTags
 	held          int // bytes that the decoded values point to so far
 	longName      int // bytes of the longest name that applies here, 0 if none is above longNameBytes
 	repeated      int // longName, summed over the elements so far
@@ -384,7 +385,7 @@ func (c *checker) tags(known []tag, b []byte) (rest []byte, ok bool) {
 		b = b[size:]
 		field := findTag(known, number)
 		if field == nil {
-			if c.unknownTags++; c.unknownTags > maxUnknownTags {
+			if c.unknownTags++; c.unknownTags > maxUnknownTags+c.extraTags {
 				return nil, false
 			}
 			c.held += unknownTagBytes
