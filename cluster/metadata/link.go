@@ -101,13 +101,17 @@ func (m *MetadataImage) PromotedBy(l *Link) Notes { return m.Notes("link." + l.I
 
 var noteSchemaGap = note{"cluster", "link.schema.gap"}
 
-// SchemaGap returns a positive number that is l's own; see catalog.Catalog.Linked.
-func (l *Link) SchemaGap() int32 { return int32(binary.BigEndian.Uint32(l.ID[:])>>1 | 1) }
+// SchemaGapRecord returns the record that keeps the ids of new schemas away from those of l's source. Its number is l's own, and
+// changes when l ends, because imports may have passed the first reservation by then.
+func (l *Link) SchemaGapRecord() Record {
+	gap := int64(binary.BigEndian.Uint32(l.ID[:])>>2) + 1
+	if l.State == operations.LinkEnded {
+		gap++
+	}
+	return noteSchemaGap.setInt(gap)
+}
 
-// SchemaGapRecord returns the record that keeps the ids of new schemas away from those of l's source.
-func (l *Link) SchemaGapRecord() Record { return noteSchemaGap.setInt(int64(l.SchemaGap())) }
-
-// SchemaGap returns that of the last link that was created or has promoted a topic, or 0.
+// SchemaGap returns the number from the last SchemaGapRecord, or 0; see catalog.Catalog.Linked.
 func (m *MetadataImage) SchemaGap() int32 { return int32(noteSchemaGap.intIn(m)) }
 
 // MirrorsSchemas reports whether only a link may write the topic of the schema registry.

@@ -16,8 +16,8 @@ type schemaSite struct {
 
 func newSchemaSite(t *testing.T) schemaSite {
 	s := schemaSite{user: newSchemaUser(t)}
-	_, s.broker, _ = strings.Cut(s.env[0], "=")
-	_, s.registry, _ = strings.Cut(s.env[1], "://")
+	_, s.broker, _ = strings.Cut(s.environ[0], "=")
+	_, s.registry, _ = strings.Cut(s.environ[1], "://")
 	return s
 }
 
@@ -102,10 +102,13 @@ func TestSchemasThatCannotFollowAreNamed(t *testing.T) {
 	second.run(exitOK, "schema", "import", "http://"+source.registry)
 	second.contains(exitOK, "link create prod --topics orders --source "+source.broker, "topic _schemas: this cluster has schemas of its own")
 	second.awaitMirrored(0)
+	own := second.idOf("bytes")
 	for _, line := range []string{"link status prod", "link promote prod --dry-run", "link failover prod"} {
 		second.contains(exitOK, line, "copy them with kserver schema import")
 	}
-	second.expectReservation()
+	if next := second.expectReservation(); own <= 1_000_000 || next <= own+1_000_000 {
+		t.Errorf("new schemas get the id %d before the failover, and %d after it", own, next)
+	}
 }
 
 func TestMirroredSchemasGoOnlyWithAllTheirTopics(t *testing.T) {
