@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"slices"
 
 	"kserver/protocol/recordbatch"
 )
@@ -156,7 +155,7 @@ func (c *comparison) compareRecords(m, s *record) error {
 		return c.oneSided(m, mirror)
 	case m == nil:
 		return c.oneSided(s, source)
-	case !sameRecord(m, s):
+	case !recordbatch.SameRecord(m.batch, &m.Record, s.batch, &s.Record):
 		return &Difference{m.offset, "the " + s.kind() + " differs"}
 	}
 	c.equal++
@@ -169,17 +168,3 @@ func (c *comparison) compareRecords(m, s *record) error {
 func sameBatch(a, b recordbatch.Batch) bool {
 	return a != nil && b != nil && a.BaseOffset() == b.BaseOffset() && a.CRC() == b.CRC() && bytes.Equal(a.Payload(), b.Payload())
 }
-
-// sameRecord compares all that compaction preserves.
-func sameRecord(a, b *record) bool {
-	sameHeader := func(a, b recordbatch.Header) bool { return a.Key == b.Key && sameBytes(a.Value, b.Value) }
-	x, y := a.batch, b.batch
-	return sameBytes(a.Key, b.Key) && sameBytes(a.Value, b.Value) &&
-		slices.EqualFunc(slices.Collect(a.Headers()), slices.Collect(b.Headers()), sameHeader) &&
-		a.timestamp() == b.timestamp() && x.TimestampType() == y.TimestampType() &&
-		x.ProducerID() == y.ProducerID() && x.ProducerEpoch() == y.ProducerEpoch() && x.BaseSequence() == y.BaseSequence() &&
-		x.IsTransactional() == y.IsTransactional() && x.IsControl() == y.IsControl()
-}
-
-// sameBytes tells null from empty.
-func sameBytes(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }

@@ -2,13 +2,10 @@ package link
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
@@ -29,7 +26,7 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, c *catalog, 
 	}
 	l.noteUnseen(listed, c, s)
 	weight := func(c metadata.ACLChange) int { return chunkBytes/recordsPerChange + c.Bytes() }
-	for _, change.ACLs = range chunks(l.withhold(l.planACLs(listed, s), s), chunkBytes, weight) {
+	for _, change.ACLs = range chunks(l.withhold(l.planACLs(listed, s), noteUntranslated(listed, s), s), chunkBytes, weight) {
 		if _, err := l.m.change(t, &change); err != nil {
 			return fmt.Errorf("cannot copy the ACLs: %w (--acls=false does without them)", err)
 		}
@@ -51,6 +48,26 @@ func (l *link) noteUnseen(listed map[acl.Binding]bool, c *catalog, s *survey) {
 			s.notice(name, "", reason)
 		}
 	}
+}
+
+// noteUntranslated names the ACLs that cannot be translated. It returns the types of resources for which one of them denies.
+func noteUntranslated(listed map[acl.Binding]bool, s *survey) map[acl.Resource]bool {
+	denied := map[acl.Resource]bool{}
+	for _, b := range slices.SortedFunc(maps.Keys(listed), acl.Binding.Compare) {
+		switch reason := untranslatable(&b); {
+		case reason == "":
+		case b.Permission == acl.Deny:
+			denied[b.Resource] = true
+			s.notice("", "", describeACL(&b)+": "+reason+"; replace it at the source, or copy the permissions yourself")
+		default:
+			s.notice("", "", describeACL(&b)+": "+reason+"; add ACLs here for the users and names that it means")
+		}
+	}
+	return denied
+}
+
+func describeACL(b *acl.Binding) string {
+	return fmt.Sprintf("the ACL %s %.200s %s on %s %s %.200s", b.Permission, b.Principal, b.Operation, b.Pattern, b.Resource, b.Name)
 }
 
 func restricts(c metadata.ACLChange) bool { return c.Remove != (c.Permission == acl.Deny) }
@@ -116,7 +133,8 @@ func (l *link) concerns(b *acl.Binding, mirrored, local []string) bool {
 
 // withhold moves the changes that an operator must decide to the notices. The source's administrators get no permission on this
 // cluster. And once an application has moved here, taking its permissions away at the source must not lock it out.
-func (l *link) withhold(changes []metadata.ACLChange, s *survey) []metadata.ACLChange {
+// untranslated has the types of resources for which a denial has no effect here.
+func (l *link) withhold(changes []metadata.ACLChange, untranslated map[acl.Resource]bool, s *survey) []metadata.ACLChange {
 	var moved []string
 	image := l.m.image()
 	// A missing denial must keep everything from widening, and a permission that stays must keep the denials that narrow it.
@@ -127,7 +145,7 @@ func (l *link) withhold(changes []metadata.ACLChange, s *survey) []metadata.ACLC
 		}
 	}
 	return slices.DeleteFunc(changes, func(c metadata.ACLChange) bool {
-		what := fmt.Sprintf("the ACL %s %.200s %s on %s %s %.200s", c.Permission, c.Principal, c.Operation, c.Pattern, c.Resource, c.Name)
+		what := describeACL(&c.Binding)
 		if c.Remove {
 			what = "the removal of " + what
 		}
@@ -135,6 +153,8 @@ func (l *link) withhold(changes []metadata.ACLChange, s *survey) []metadata.ACLC
 		switch shared := len(moved) > 0 && (c.Resource != acl.Topic || covers(&c.Binding, moved)); {
 		case !forClients && c.Operation != acl.IdempotentWrite:
 			what += ": add it here if it is needed"
+		case !restricts(c) && untranslated[c.Resource]:
+			what, s.aclsDiffer = what+": a denial that cannot be translated may narrow it", true
 		case restricts(c) && shared || !restricts(c) && (undenied[c.Resource] || c.Remove && unrevoked[c.Resource]):
 			undenied[c.Resource], unrevoked[c.Resource] = undenied[c.Resource] || !c.Remove, true
 			what, s.aclsDiffer = what+": applications have moved here, so make the change yourself if it is meant for them too", true
@@ -153,29 +173,4 @@ func covers(b *acl.Binding, names []string) bool {
 		return i < len(names) && strings.HasPrefix(names[i], b.Name)
 	}
 	return found || b.Name == "*" && len(names) > 0
-}
-
-func (s *source) acls(t *serial.Task) (map[acl.Binding]bool, error) {
-	resp, err := askAny[*kmsg.DescribeACLsResponse](t, s, "metadata", func() kmsg.Request {
-		return &kmsg.DescribeACLsRequest{
-			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-		}
-	})
-	switch {
-	case err != nil:
-		return nil, err
-	case protocol.ErrorCode(resp.ErrorCode) == protocol.SecurityDisabled:
-		return nil, errors.New("the source has no authorizer")
-	}
-	listed := map[acl.Binding]bool{}
-	for _, r := range resp.Resources {
-		for _, a := range r.ACLs {
-			listed[acl.Binding{
-				Resource: acl.Resource(r.ResourceType), Name: r.ResourceName, Pattern: acl.Pattern(r.ResourcePatternType),
-				Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
-			}] = true
-		}
-	}
-	return listed, refusal(resp.ErrorCode, "Describe on the cluster")
 }

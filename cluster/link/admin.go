@@ -156,7 +156,12 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 		return nil, err
 	}
 	found, err := trial.try(t)
-	if err == nil && m.now().After(deadline) {
+	onlySchemas := len(found.mirrored) == 0 || slices.Equal(found.mirrored, []string{protocol.SchemasTopic})
+	switch {
+	case err != nil:
+	case req.Action == operations.LinkCreate && found.refused && onlySchemas:
+		err = errNotCopied("The link would mirror no topic.", found.faults)
+	case m.now().After(deadline):
 		err = errTimeout
 	}
 	if err == nil && !req.ValidateOnly {
@@ -181,8 +186,12 @@ func (l *link) try(t *serial.Task) (survey, error) {
 	if err != nil {
 		found.fault("", "", err)
 	}
-	lines := strings.Join(operations.Summarize(listOf(found.faults, found.notices)), "\n  ")
-	return found, protocol.Errorf(protocol.InvalidRequest, "The link's user lacks permissions. Not copied:\n  %s", lines)
+	return found, errNotCopied("The link's user lacks permissions.", found.faults, found.notices)
+}
+
+func errNotCopied(why string, reasons ...[]operations.Reason) error {
+	lines := strings.Join(operations.Summarize(listOf(reasons...)), "\n  ")
+	return protocol.Errorf(protocol.InvalidRequest, "%s Not copied:\n  %s", why, lines)
 }
 
 // awaitMirrors waits briefly for new mirrors. A client that came before them could create ordinary topics in their place.

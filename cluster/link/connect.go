@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 type Connection struct {
 	Client    peer.Client
 	Bootstrap []peer.Node
+	Tuning    Tuning
 }
 
 // Connector makes the Connection of a link. Its client must refuse any other cluster than clusterID, unless that is "".
@@ -51,8 +53,11 @@ func Sockets(b *configs.Broker) Connector {
 		if err != nil {
 			return nil, err
 		}
+		tuning := tuningOf(file.Others)
+		tuning.Ignored = append(tuning.Ignored, file.Notices...)
 		cfg := peer.Config{
-			Foreign: true, ClientID: "kserver-link-" + link, SoftwareVersion: version.Number, ClusterID: func() string { return clusterID },
+			Foreign: true, ClientID: cmp.Or(tuning.ClientID, "kserver-link-"+link), SoftwareVersion: version.Number,
+			ClusterID:      func() string { return clusterID },
 			ConnectTimeout: connectTimeout, BackoffMax: maxRedial, Login: func(peer.Node) sasl.Client { return file.Login },
 			MaxResponseBytes: max(b.Network.MaxRequestBytes, 4*maxFetchBytes), // followers could not fetch a larger batch
 		}
@@ -62,7 +67,7 @@ func Sockets(b *configs.Broker) Connector {
 				return secure, secure.HandshakeContext(ctx)
 			}
 		}
-		return &Connection{peer.New(cfg), bootstrap}, nil
+		return &Connection{peer.New(cfg), bootstrap, tuning}, nil
 	}
 }
 

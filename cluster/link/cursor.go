@@ -33,6 +33,8 @@ type cursor struct {
 	// late means that it has met a compaction after safeUntilMs since then. It passes one only while the metadata says so too
 	// (lateStored), so that no crash loses the doubt.
 	late, lateStored bool
+	// rebuilds means that the source has sent the mirror's last record in a batch with other boundaries.
+	rebuilds bool
 	// wasShort means that the source has ended before the mirror since the last comparison, so only a certain match counts.
 	wasShort bool
 	// start and end are the offsets of the source.
@@ -84,7 +86,7 @@ func (c *cursor) seek(first int64) (err error) {
 	case c.start > own && !c.skipDeleted:
 		return stopf("the source has deleted offsets %d to %d before they were copied"+skipAdvice, own, c.start-1)
 	case c.start < own && !planted.Is(planted.MirrorTrustsSource):
-		c.last, err = c.log.LastBatch()
+		c.last, err = c.log.LastBatch(recordbatch.HeaderSize)
 		c.unverified = c.last == nil && c.log.Log().LogStartOffset() < own // local compaction has removed it
 	}
 	return err
@@ -97,21 +99,23 @@ func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error
 		return err
 	}
 	if c.withheld = (sighting{}); c.last != nil {
-		equal, certain := same(c.last, first)
-		if c.unverified = !certain; !equal || !certain && c.wasShort {
-			return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
+		if err := c.compareLast(first); err != nil {
+			return err
 		}
-		if first.BaseOffset() < c.next {
+		if first.NextOffset() == c.next {
 			batches = rest
 		}
-		c.last = nil
 		return c.take(g, batches, nowMs)
 	}
 	if err := c.skipTo(g, min(c.next, first.BaseOffset())); err != nil {
 		return err
 	}
+	if first.BaseOffset() < c.next {
+		return c.takeTail(g, first, rest, nowMs)
+	}
 	if err := c.admit(first, c.next, nowMs); errors.Is(err, errGap) {
-		return c.doubtGap()
+		c.doubtGap()
+		return nil
 	} else if err != nil {
 		return err
 	}
@@ -123,6 +127,52 @@ func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error
 		next, rest = b.NextOffset(), after
 	}
 	return c.append(g, batches[:len(batches)-len(rest)], next)
+}
+
+// compareLast compares the mirror's last batch with the source's response for its last offset.
+func (c *cursor) compareLast(theirs recordbatch.Batch) error {
+	equal, certain := same(c.last, theirs)
+	if !equal {
+		if err := c.compareRecords(theirs); err != nil {
+			return err
+		}
+		equal, certain = c.rebuilds, true
+	}
+	if c.unverified = !certain; !equal || (!certain && c.wasShort) {
+		return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
+	}
+	c.last = nil
+	return nil
+}
+
+// compareRecords sets rebuilds. The mirror's last batch must be committed.
+func (c *cursor) compareRecords(theirs recordbatch.Batch) error {
+	own, err := c.log.LastBatch(math.MaxInt32)
+	c.rebuilds = err == nil && own != nil && sameRecords(own, theirs)
+	return err
+}
+
+// takeTail is take for a response that begins with records which the mirror has.
+func (c *cursor) takeTail(g *replica.AppendGroup, first recordbatch.Batch, rest []byte, nowMs int64) error {
+	if !c.rebuilds {
+		if c.log.HighWatermark() < c.next { // the next fetch gets the batch again
+			return nil
+		}
+		if err := c.compareRecords(first); err != nil || !c.rebuilds {
+			return cmp.Or(err, errMisplaced(first, c.next))
+		}
+	}
+	tail, err := first.Tail(c.next)
+	if err != nil {
+		return errCorrupt(c.next, err)
+	}
+	if err := c.admit(tail, c.next, nowMs); err != nil {
+		return err
+	}
+	if err := c.append(g, tail, tail.NextOffset()); err != nil {
+		return err
+	}
+	return c.take(g, rest, nowMs)
 }
 
 func (c *cursor) append(g *replica.AppendGroup, batches []byte, next int64) error {
@@ -152,44 +202,29 @@ func (c *cursor) parse(batches []byte) (b recordbatch.Batch, rest []byte, err er
 		err = b.CheckCRC()
 	}
 	if err != nil {
-		return nil, nil, stopf("the source sends a corrupt batch for offset %d: %v", c.offset(), err)
+		return nil, nil, errCorrupt(c.offset(), err)
 	}
 	return b, rest, nil
 }
 
-// thinned reports whether compaction has removed records from a batch.
-func thinned(b recordbatch.Batch) bool {
-	return b.Count() <= b.LastOffsetDelta() && !b.IsProducerReset()
+func errCorrupt(offset int64, cause error) error {
+	return stopf("the source sends a corrupt batch for offset %d: %v", offset, cause)
 }
 
-// same reports whether the source's response for the last offset of a batch fits that batch. Compaction keeps only a batch's
-// offsets and producer, or removes it, so the answer may not be certain.
-func same(own, theirs recordbatch.Batch) (equal, certain bool) {
-	switch sameBase := own.BaseOffset() == theirs.BaseOffset(); {
-	case theirs.BaseOffset() > own.LastOffset():
-		return true, false
-	case own.LastOffset() != theirs.LastOffset():
-		return false, true
-	case sameBase && own.CRC() == theirs.CRC():
-		return true, true
-	case own.Count() == 0 && !own.HasProducerID(): // it may be a placeholder
-		return true, false
-	case sameBase && (thinned(own) || thinned(theirs) || own.HasDeleteHorizon() || theirs.HasDeleteHorizon()):
-		return own.ProducerID() == theirs.ProducerID() && own.ProducerEpoch() == theirs.ProducerEpoch() &&
-			own.BaseSequence() == theirs.BaseSequence(), own.HasProducerID()
-	}
-	return false, true
+func errMisplaced(b recordbatch.Batch, next int64) error {
+	return stopf("the source sends a batch at offset %d instead of %d", b.BaseOffset(), next)
 }
 
 // admit says why b cannot follow a log that ends at next.
 func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
 	switch gap := b.BaseOffset() > next; {
 	case b.BaseOffset() < next || gap && b.BaseOffset() >= c.end: // the checksum does not cover the offset
-		return stopf("the source sends a batch at offset %d instead of %d", b.BaseOffset(), next)
+		return errMisplaced(b, next)
 	case gap && !c.compacted && !c.sparse:
 		return errGap
 	case (gap || thinned(b)) && (c.compacted || c.sparse):
-		c.unverified = c.unverified || !c.compacted
+		explained := c.compacted || (b.IsTransactional() && !thinned(b))
+		c.unverified = c.unverified || !explained
 		return c.admitCompaction(next, nowMs)
 	}
 	return nil
@@ -201,13 +236,12 @@ var (
 		"for which all nodes must be upgraded")
 )
 
-// doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was probably compacted once.
-func (c *cursor) doubtGap() error {
-	if c.log.Log().FirstOpenTxnOffset() < c.next && !c.skipDeleted {
-		return stopf("the source leaves out offset %d, which may end an open transaction"+skipAdvice, c.next)
-	}
+// doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was compacted once, or the source is
+// Redpanda, which begins each transaction with an offset that it never sends. Rule 4 ensures that a gap hides no marker, unless
+// delete.retention.ms was shorter in the meantime.
+func (c *cursor) doubtGap() {
 	c.sparse, c.doubted = c.doubted == c.next+1, c.next+1
-	return nil
+	c.unverified = c.unverified || (c.sparse && c.log.Log().FirstOpenTxnOffset() < c.next)
 }
 
 func (c *cursor) admitCompaction(offset, nowMs int64) error {

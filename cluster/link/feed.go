@@ -14,6 +14,11 @@ import (
 type feed struct {
 	p     *partition
 	route route
+	origin
+	// originStart and originEnd are the offsets that the origin has reported.
+	originStart, originEnd int64
+	// stable is the source's last stable offset. All markers for the transactions that begin before ended should be in the mirror.
+	stable, ended int64
 	cursor
 	// tombstoneLife is the source's value when the feed began. The local one is older after an outage.
 	tombstoneLife int64
@@ -31,15 +36,24 @@ func (e *feed) receive(g *replica.AppendGroup, data *kmsg.FetchResponseTopicPart
 	switch {
 	case data.ErrorCode != 0:
 		return refusal(data.ErrorCode, "Read on the topic")
-	case data.HighWatermark < e.end || data.HighWatermark > maxOffset:
-		return fmt.Errorf("the source's end has moved from offset %d to %d", e.end, data.HighWatermark)
+	case e.rack != "" && !e.follower && data.PreferredReadReplica >= 0 && data.PreferredReadReplica != e.broker:
+		return redirect(data.PreferredReadReplica)
+	case data.HighWatermark < e.originEnd || data.HighWatermark > maxOffset:
+		return fmt.Errorf("the source's end has moved from offset %d to %d", e.originEnd, data.HighWatermark)
 	}
-	e.answered, e.start, e.end = true, max(e.start, data.LogStartOffset), data.HighWatermark
+	e.answered, e.originStart, e.originEnd = true, data.LogStartOffset, data.HighWatermark
+	if e.end = max(e.end, e.originEnd); !e.follower {
+		e.start = max(e.start, e.originStart)
+	}
 	offset, next := e.offset(), e.next
 	err := e.take(g, data.RecordBatches, nowMs)
 	if e.received, e.grew = e.offset() != offset, e.next > next; e.received {
 		e.openTxns = len(e.log.Log().OpenTxns())
 	}
+	if e.next >= e.end { // Kafka reads the stable offset after the end, so only that of an earlier response counts
+		e.ended = e.stable
+	}
+	e.stable = data.LastStableOffset
 	return err
 }
 
@@ -60,6 +74,7 @@ func (e *feed) report(sentMs int64) {
 	if p.openTxns = e.openTxns; e.err != nil {
 		return
 	}
+	p.lacksMarker = e.sparse && max(e.log.Log().FirstOpenTxnOffset(), e.start) < e.ended
 	if e.withheld.ms != 0 {
 		p.apart = p.apart || sentMs > inMs(e.withheld.ms, maxSilence/4)
 	} else if e.grew {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -36,10 +37,10 @@ var (
 
 // fetcherKey holds what the partitions of a fetcher share. A hung disk blocks only the fetchers of its directory.
 type fetcherKey struct {
-	broker int32
-	dir    string
-	lane   int // -1 for partition.apart
-	byID   bool
+	origin
+	dir  string
+	lane int // -1 for partition.apart
+	byID bool
 }
 
 // fetcher copies partitions over one connection. At most two of its responses are not yet committed.
@@ -56,12 +57,14 @@ type fetcher struct {
 	buffer  peer.Buffer
 	size    int
 	turn    throttle.Turn
+	// confirmed is the time of the last confirmStarts.
+	confirmed time.Time
 	// fruitless spaces out the fetches that bring nothing. A faulty source must not keep a core busy.
 	fruitless clock.Backoff
 }
 
 func (l *link) assign(p *partition) {
-	key := fetcherKey{p.route.broker, p.log.Log().Dir(), (int(p.id.TopicID[0]) + int(p.id.Index)) % lanes, !p.route.id.IsZero()}
+	key := fetcherKey{p.origin, p.log.Log().Dir(), (int(p.id.TopicID[0]) + int(p.id.Index)) % lanes, !p.route.id.IsZero()}
 	if p.apart {
 		key.lane = -1
 	}
@@ -74,7 +77,8 @@ func (l *link) assign(p *partition) {
 		f.running = true
 		l.tasks.Go(f.run)
 	}
-	p.fetching, f.arrivals = true, append(f.arrivals, &feed{p: p, route: p.route, cursor: cursor{log: p.log}, requested: -1})
+	e := &feed{p: p, route: p.route, origin: p.origin, cursor: cursor{log: p.log}, requested: -1}
+	p.fetching, f.arrivals = true, append(f.arrivals, e)
 }
 
 func (f *fetcher) run(t *serial.Task) {
@@ -84,6 +88,7 @@ func (f *fetcher) run(t *serial.Task) {
 		f.awaitReplicas(t)
 		f.release()
 		if f.add(arrived); len(f.feeds) > 0 {
+			f.confirmStarts(t)
 			f.fetch(t)
 		}
 		for f.release(); f.l.rate.Until(f.turn, f.l.m.now()) > 0; {
@@ -111,46 +116,81 @@ func (f *fetcher) prepare(t *serial.Task) (arrived []*feed) {
 		start, startErr := starts.get(e.route.Partition)
 		end, endErr := ends.get(e.route.Partition)
 		e.start, e.end, e.compacted, e.tombstoneLife = start, end, configs.MirrorCompacted(theirs), tombstoneLife(theirs)
-		if e.err = cmp.Or(err, startErr, endErr, settingsErr); e.err == nil {
-			e.err = f.seek(t, e)
+		e.err = cmp.Or(err, startErr, endErr, settingsErr)
+	}
+	firsts := f.findFirsts(t, arrived)
+	for _, e := range arrived {
+		if e.err == nil {
+			e.err = f.seek(t, e, firsts[e])
 		}
 	}
 	return arrived
 }
 
-func (f *fetcher) seek(t *serial.Task, e *feed) (err error) {
-	first := e.start
-	switch ms := e.p.of.StartMs; {
-	case e.p.seen.ms != 0 && e.p.seen.end == 0: // it was empty at the source too
-		first = 0
-	case ms != 0 && (!e.log.Loaded() || e.log.Log().LogEndOffset() == 0):
-		if first, err = f.l.source.listOffsets(t, f.on.class, []route{e.route}, ms).get(e.route.Partition); err != nil {
-			return err
-		} else if first < 0 {
-			first = e.end
+// findFirsts returns the offsets at which empty mirrors begin. A search by time may be slow, so the partitions share a request.
+func (f *fetcher) findFirsts(t *serial.Task, arrived []*feed) map[*feed]int64 {
+	firsts, searches := map[*feed]int64{}, map[int64][]*feed{}
+	for _, e := range arrived {
+		switch ms := e.p.of.StartMs; {
+		case e.err != nil:
+		case e.p.seen.ms != 0 && e.p.seen.end == 0: // it was empty at the source too
+			firsts[e] = 0
+		case ms != 0 && (!e.log.Loaded() || e.log.Log().LogEndOffset() == 0):
+			searches[ms] = append(searches[ms], e)
+		default:
+			firsts[e] = e.start
 		}
 	}
+	for _, ms := range slices.Sorted(maps.Keys(searches)) {
+		var routes []route
+		for _, e := range searches[ms] {
+			routes = append(routes, e.route)
+		}
+		found := f.l.source.listOffsets(t, f.on.class, routes, ms)
+		for _, e := range searches[ms] {
+			if firsts[e], e.err = found.get(e.route.Partition); firsts[e] < 0 {
+				firsts[e] = e.end
+			}
+		}
+	}
+	return firsts
+}
+
+func (f *fetcher) seek(t *serial.Task, e *feed, first int64) error {
 	e.skipDeleted, e.wasShort = f.l.selects.skips(e.route.Topic), e.p.wasShort
 	e.firstCopy, e.firstEnd = e.p.history.CaughtUp == 0, e.p.history.FirstEnd
-	err = serial.Await(t, func(done func(error)) {
+	err := serial.Await(t, func(done func(error)) {
 		f.l.m.disk(f.dir).Post(func() {
 			err := e.seek(first)
 			e.openTxns = len(e.log.Log().OpenTxns())
 			done(err)
 		})
 	})
-	e.p.wasShort = e.wasShort
+	if e.p.wasShort = e.wasShort; f.follower {
+		e.skipDeleted = false // it may be silent because it lags
+	} else {
+		e.originEnd = e.end
+	}
 	return err
 }
 
 // ends reports whether a feed is over, and if so gives its partition back to the link.
 func (f *fetcher) ends(e *feed) bool {
 	p := e.p
-	if e.err != nil {
+	p.fetching = e.err == nil && p.copies() && p.route == e.route && p.origin == e.origin && p.apart == (f.lane < 0)
+	if p.fetching {
+		return false
+	}
+	switch to, redirected := errors.AsType[redirect](e.err); {
+	case redirected:
+		p.follower = int32(to)
+	case f.follower:
+		f.l.logger.Debug("a mirror returns to the source's leader", "topic", p.of.Name, "partition", p.id.Index, "err", e.err)
+		f.l.leaveFollower(p)
+	case e.err != nil:
 		f.l.fail(p, e.err)
 	}
-	p.fetching = e.err == nil && p.copies() && p.route == e.route && p.apart == (f.lane < 0)
-	return !p.fetching
+	return true
 }
 
 func (f *fetcher) add(arrived []*feed) {
@@ -238,7 +278,9 @@ func (f *fetcher) fetch(t *serial.Task) {
 }
 
 func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
+	tuning := &f.l.source.tuning
 	req := f.session.request(f.byID, size)
+	req.Rack, req.MaxWaitMillis, req.MinBytes = f.rack, tuning.waitMs(), min(max(tuning.MinBytes, 1), req.MaxBytes)
 	if f.session.full() { // without a session, the first partitions would always fill the response
 		served := 0
 		for i, e := range f.feeds {
@@ -253,7 +295,7 @@ func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
 		e.safeUntilMs = e.p.safeUntilMs(min(e.p.of.tombstoneLife, e.tombstoneLife), nowMs)
 		if f.session.full() || e.requested != e.offset() {
 			e.requested = e.offset()
-			addToFetch(req, e.route, e.requested)
+			addToFetch(req, e.route, e.requested, tuning.partitionBytes())
 		}
 	}
 	return req

@@ -20,8 +20,10 @@ import (
 const (
 	// tick is how soon a link takes up new work.
 	tick = 100 * time.Millisecond
-	// refreshInterval is the shortest time between two reads of the source's topics, settings, ACLs and groups.
+	// refreshInterval is the shortest time between two reads of the source's topics, ACLs and groups.
 	refreshInterval = 5 * time.Second
+	// settingsInterval is that for the settings of the mirrors. A managed source may write an audit event for each topic.
+	settingsInterval = time.Minute
 )
 
 // link is this broker's part of one link.
@@ -41,6 +43,8 @@ type link struct {
 	led      []*partition // those that this broker leads, until they are promoted
 	fetchers map[fetcherKey]*fetcher
 	sync     syncState // of the coordinator
+	// described is when syncTopics has last compared the settings of all mirrors. Zero makes that due.
+	described time.Time
 
 	// Any goroutine reads these.
 	name   string
@@ -91,13 +95,15 @@ func (l *link) stop() {
 }
 
 func (l *link) configure(to metadata.Link) {
-	if l.source == nil || !slices.Equal(l.Settings.Source, to.Settings.Source) || l.Settings.SourceConfig != to.Settings.SourceConfig {
+	moved := !slices.Equal(l.Settings.Source, to.Settings.Source) || l.Settings.SourceConfig != to.Settings.SourceConfig
+	resumed := l.State == operations.LinkPaused && to.State == operations.LinkActive // the file may have changed
+	if l.source == nil || moved || resumed {
 		if l.source != nil {
 			l.source.close()
 		}
 		l.source = newSource(l.m, func() (*Connection, error) { return l.m.cfg.Connect(to.Name, &to.Settings, to.SourceCluster) })
 	}
-	l.Link = to
+	l.Link, l.described = to, time.Time{}
 	l.selects, _ = newSelection(&to.Settings) // checkSettings has accepted them
 	l.rate.SetRate(float64(cmp.Or(to.Settings.Rate, math.MaxInt64)))
 }
@@ -187,9 +193,11 @@ func (l *link) reroute(p *partition, c *catalog) {
 	} else if p.misses++; p.misses < proof {
 		r, err = route{}, errors.New("a broker of the source does not show the partition, or shows a former leader")
 	}
-	if p.route = r; err == nil {
-		p.sourceEpoch = r.epoch
+	var inSync []int32
+	if err == nil {
+		p.sourceEpoch, inSync = r.epoch, c.topics[r.Topic].inSync[r.Index]
 	}
+	l.chooseOrigin(p, r, inSync)
 	switch {
 	case p.fetching || !p.copies(): // a fetcher notices a new route
 	case err != nil:
@@ -219,5 +227,6 @@ func (l *link) spend(bytes int) throttle.Turn {
 
 // fetchBytes returns the size of a fetch. Under a rate limit, one response for each fetcher is about a second's worth.
 func (l *link) fetchBytes(most int) int {
+	most = min(most, int(cmp.Or(l.source.tuning.MaxBytes, math.MaxInt32)))
 	return int(min(int64(most), 1+cmp.Or(l.Settings.Rate, math.MaxInt32)/int64(1+len(l.fetchers))))
 }

@@ -21,8 +21,14 @@ type partition struct {
 	wanted bool
 
 	route    route
+	origin   origin
 	misses   int  // consecutive responses in which the source lacks it
 	fetching bool // a fetcher has it; only that fetcher clears this
+	// follower is the broker that the source's leader prefers, or metadata.NoLeader. The partition has left the last one at leftFollower.
+	follower     int32
+	leftFollower time.Time
+	// lacksMarker means that a transaction is open here which the source has ended.
+	lacksMarker bool
 	// sourceEpoch is the leader epoch of the last route that it had.
 	sourceEpoch int32
 	// apart asks for a fetcher without traffic, whose responses cannot lack the space for it; see cursor.idle.
@@ -52,7 +58,8 @@ type sighting struct{ end, ms int64 }
 
 func newPartition(id metadata.PartitionID, hosted *replica.Partition, epoch int32, currentMs int64) *partition {
 	return &partition{
-		id: id, log: hosted.AsMirror(epoch), epoch: epoch, currentMs: currentMs, backoff: clock.Backoff{Min: tick, Max: refreshInterval},
+		id: id, log: hosted.AsMirror(epoch), epoch: epoch, currentMs: currentMs, follower: metadata.NoLeader,
+		backoff: clock.Backoff{Min: tick, Max: refreshInterval},
 	}
 }
 
@@ -119,6 +126,9 @@ func (p *partition) progress(nowMs int64) progress {
 	r.History, r.Unverified = p.history, p.history.Doubts > p.history.Verified
 	if p.fetching && p.problem == nil && nowMs < p.throttledMs && nowMs > inMs(p.seen.ms, refreshInterval) {
 		r.Problem = fmt.Sprintf("a quota of the source holds it back for another %d s", 1+(p.throttledMs-nowMs)/1000)
+	}
+	if p.lacksMarker && r.Problem == "" && p.of.State == operations.Mirroring {
+		r.Problem = "the source has ended a transaction without sending its marker, so a failover would abort it"
 	}
 	if !p.log.Loaded() {
 		return r

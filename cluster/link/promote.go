@@ -148,6 +148,7 @@ func (m *Manager) checkUpgraded() error {
 
 // observe brings the topics up to date, and takes a snapshot.
 func (p *promotion) observe(t *serial.Task) (*snapshot, error) {
+	p.l.described = time.Time{}
 	found, err := p.l.syncTopics(t, false)
 	if err != nil {
 		return nil, err

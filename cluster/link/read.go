@@ -59,7 +59,7 @@ func (l *link) read(t *serial.Task, m *mirror, req *operations.ReadLinkSource) (
 		return records, err
 	}
 	fetch := newFetch(!r.id.IsZero(), l.fetchBytes(readBytes))
-	addToFetch(fetch, r, max(req.Offset, start))
+	addToFetch(fetch, r, max(req.Offset, start), s.tuning.partitionBytes())
 	answer, err := s.exchange(t, on, fetch, askTimeout, nil)
 	if err != nil {
 		return nil, err

@@ -56,12 +56,12 @@ func newFetch(byID bool, maxBytes int) *kmsg.FetchRequest {
 	return req
 }
 
-func addToFetch(req *kmsg.FetchRequest, r route, offset int64) {
+func addToFetch(req *kmsg.FetchRequest, r route, offset int64, maxBytes int32) {
 	if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != r.Topic {
 		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: r.Topic, TopicID: r.id})
 	}
 	p, topic := kmsg.NewFetchRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = r.Index, r.epoch, offset, maxFetchBytes
+	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = r.Index, r.epoch, offset, maxBytes
 	topic.Partitions = append(topic.Partitions, p)
 }
 

@@ -20,6 +20,8 @@ import (
 const (
 	// askTimeout limits a request to the source other than a fetch.
 	askTimeout = 10 * time.Second
+	// searchTimeout limits a search by time, for which Kafka's tiered storage takes up to 30 s by default.
+	searchTimeout = time.Minute
 	// maxThrottle limits the pause that a source can demand with one response.
 	maxThrottle = 5 * time.Minute
 	// maxSourceBrokers limits the connections that a source can cause.
@@ -31,8 +33,9 @@ type source struct {
 	m    *Manager
 	open func() (*Connection, error)
 
-	conn *Connection // the last one that was opened, or nil
-	err  error       // why conn cannot be used
+	conn   *Connection // the last one that was opened, or nil
+	tuning Tuning      // of conn
+	err    error       // why conn cannot be used
 	// After a failure that a change of the link's file could end, renew is set. The file is read again at renewAt.
 	renew   bool
 	renewAt time.Time
@@ -68,7 +71,7 @@ func (s *source) connect() error {
 	if s.conn != nil && !slices.Equal(s.conn.Bootstrap, conn.Bootstrap) {
 		s.brokers = nil // the new credentials may be for another cluster
 	}
-	s.conn = conn
+	s.conn, s.tuning = conn, conn.Tuning
 	return nil
 }
 
@@ -86,8 +89,12 @@ func (s *source) close() {
 
 // ask sends a request to a broker, in the newest version that both sides have.
 func ask[R kmsg.Response](t *serial.Task, s *source, on channel, req kmsg.Request) (R, error) {
+	return askWithin[R](t, s, on, req, askTimeout)
+}
+
+func askWithin[R kmsg.Response](t *serial.Task, s *source, on channel, req kmsg.Request, timeout time.Duration) (R, error) {
 	req.SetVersion(req.MaxVersion())
-	resp, err := s.exchange(t, on, req, askTimeout, nil)
+	resp, err := s.exchange(t, on, req, timeout, nil)
 	typed, _ := resp.(R)
 	return typed, err
 }

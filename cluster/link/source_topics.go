@@ -44,6 +44,7 @@ type sourceTopic struct {
 	err      error
 	replicas int
 	leaders  []leader // by partition
+	inSync   [][]int32
 }
 
 // leader is the leader of a source partition. Its epoch may be -1.
@@ -112,6 +113,7 @@ func topicIn(t *kmsg.MetadataResponseTopic, version int16, permissions bool) *so
 		topic.err = errTopicGone
 	}
 	topic.leaders = slices.Repeat([]leader{{metadata.NoLeader, -1}}, len(t.Partitions))
+	topic.inSync = make([][]int32, len(t.Partitions))
 	for _, p := range t.Partitions {
 		if p.Partition < 0 || int(p.Partition) >= len(topic.leaders) {
 			return &sourceTopic{err: errors.New("the source lists its partitions with a gap")}
@@ -120,6 +122,7 @@ func topicIn(t *kmsg.MetadataResponseTopic, version int16, permissions bool) *so
 			p.LeaderEpoch = -1
 		}
 		topic.leaders[p.Partition], topic.replicas = leader{p.Leader, p.LeaderEpoch}, max(topic.replicas, len(p.Replicas))
+		topic.inSync[p.Partition] = p.ISR
 	}
 	return topic
 }
@@ -182,8 +185,12 @@ func (s *source) listOffsets(t *serial.Task, class string, routes []route, times
 	for _, r := range routes {
 		byBroker[r.broker] = append(byBroker[r.broker], r)
 	}
+	timeout := askTimeout
+	if timestamp >= 0 {
+		timeout = searchTimeout
+	}
 	_ = serial.Each(t, len(byBroker), slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
-		resp, err := ask[*kmsg.ListOffsetsResponse](t, s, channel{broker, class}, offsetsRequest(byBroker[broker], timestamp))
+		resp, err := askWithin[*kmsg.ListOffsetsResponse](t, s, channel{broker, class}, offsetsRequest(byBroker[broker], timestamp), timeout)
 		for _, r := range byBroker[broker] {
 			found.errs[r.Partition] = cmp.Or(err, errOmitted)
 		}

@@ -30,6 +30,8 @@ type survey struct {
 	mirrored, fresh []string
 	// aclsDiffer means that a notice names a change of the ACLs that was not followed.
 	aclsDiffer bool
+	// refused means that a fault is this cluster's refusal of a topic.
+	refused bool
 }
 
 func (s *survey) add(fresh string) {
@@ -39,6 +41,7 @@ func (s *survey) add(fresh string) {
 // syncTopics copies the ACLs, and then new topics, partitions and settings.
 func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 	change := metadata.LinkChange{Link: l.Link, Write: validateOnly, ValidateOnly: validateOnly}
+	began, described := l.m.now(), l.described
 	c, err := l.source.catalog(t, nil, false)
 	if err != nil {
 		return survey{}, err
@@ -48,14 +51,18 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 	if aclErr != nil && !validateOnly { // a trial goes on, to find all missing permissions
 		return s, aclErr
 	}
-	wanted, err := l.planTopics(t, c, &s)
+	all, due := began.Sub(described).Abs() >= settingsInterval, s.mirrored
+	if !all {
+		due = l.changedTopics(c, &s)
+	}
+	wanted, err := l.planTopics(t, c, &s, due)
 	if err != nil {
 		return s, err
 	}
 	weight := func(m metadata.MirrorTopic) int { return int(m.Partitions) + len(m.Configs) }
 	for _, change.Topics = range chunks(wanted, recordsPerChange, weight) {
 		refused, err := l.m.change(t, &change)
-		if s.faults = append(s.faults, refused...); err != nil {
+		if s.faults, s.refused = append(s.faults, refused...), s.refused || len(refused) > 0; err != nil {
 			return s, err
 		}
 	}
@@ -64,7 +71,9 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 		omitted[r.Topic] = true
 	}
 	s.mirrored = slices.DeleteFunc(s.mirrored, func(name string) bool { return omitted[name] })
-	s.excuseSchemas()
+	if s.excuseSchemas(); all && change.Link.Revision == l.Revision {
+		l.described = began
+	}
 	return s, aclErr
 }
 
@@ -108,12 +117,15 @@ func (l *link) survey(c *catalog) (s survey) {
 		s.notice("", "", "the link's user sees no topic at the source that matches "+re.String()+
 			": correct the pattern, or allow Read and DescribeConfigs on the topic")
 	}
+	if ignored := l.source.tuning.Ignored; len(ignored) > 0 {
+		s.notice("", "", sentence(errors.New("settings of the link's file that have no effect: "+strings.Join(ignored, ", "))))
+	}
 	s.notice("", "", "users, quotas, transactional ids, settings of groups, and whatever the source hides from the link's user")
 	return s
 }
 
-// planTopics returns the mirrors that are missing or out of date.
-func (l *link) planTopics(t *serial.Task, c *catalog, s *survey) (wanted []metadata.MirrorTopic, _ error) {
+// planTopics returns the mirrors among due that are missing or out of date.
+func (l *link) planTopics(t *serial.Task, c *catalog, s *survey, due []string) (wanted []metadata.MirrorTopic, _ error) {
 	if len(s.fresh) > 0 {
 		readable, err := l.source.catalog(t, s.fresh, true)
 		if err != nil {
@@ -121,12 +133,12 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey) (wanted []metad
 		}
 		maps.Copy(c.topics, readable.topics)
 	}
-	settings, err := l.source.settings(t, s.mirrored)
+	settings, err := l.source.settings(t, due)
 	if err != nil {
 		return nil, err
 	}
 	returning := failback{l: l}
-	for _, name := range s.mirrored {
+	for _, name := range due {
 		theirs := c.topics[name]
 		want := metadata.MirrorTopic{Name: name, SourceID: theirs.id, Partitions: int32(len(theirs.leaders)), Replicas: theirs.replicas}
 		for _, leader := range theirs.leaders {
@@ -152,6 +164,19 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey) (wanted []metad
 		}
 	}
 	return wanted, nil
+}
+
+// changedTopics returns the topics that cannot wait for settingsInterval: they are new, have new partitions, or had a fault.
+func (l *link) changedTopics(c *catalog, s *survey) []string {
+	faulty := map[string]bool{}
+	for _, r := range l.sync.topics.faults {
+		faulty[r.Topic] = true
+	}
+	return slices.DeleteFunc(slices.Clone(s.mirrored), func(name string) bool {
+		local, exists := l.m.image().Topic(name)
+		_, fresh := slices.BinarySearch(s.fresh, name)
+		return exists && !fresh && !faulty[name] && len(c.topics[name].leaders) <= len(local.Partitions)
+	})
 }
 
 func differs(local *metadata.Topic, want *metadata.MirrorTopic) bool {

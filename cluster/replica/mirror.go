@@ -103,11 +103,13 @@ func (m *Mirror) Open() error {
 	return nil
 }
 
-// LastBatch returns the header of the last committed batch, or nil if there is none. It blocks on the disk, and fails while
-// the batch is being downloaded from tiered storage.
-func (m *Mirror) LastBatch() (recordbatch.Batch, error) { return m.headerAt(m.HighWatermark() - 1) }
+// LastBatch returns the first maxBytes of the last committed batch, or nil if there is none. It blocks on the disk, and fails
+// while the batch is being downloaded from tiered storage.
+func (m *Mirror) LastBatch(maxBytes int) (recordbatch.Batch, error) {
+	return m.batchAt(m.HighWatermark()-1, maxBytes)
+}
 
-func (m *Mirror) headerAt(offset int64) (recordbatch.Batch, error) {
+func (m *Mirror) batchAt(offset int64, maxBytes int) (recordbatch.Batch, error) {
 	if offset < m.log.LogStartOffset() {
 		return nil, nil
 	}
@@ -122,9 +124,9 @@ func (m *Mirror) headerAt(offset int64) (recordbatch.Batch, error) {
 		return nil, nil
 	}
 	defer res.Range.Release()
-	header := make(recordbatch.Batch, recordbatch.HeaderSize)
-	_, err := res.Range.ReadAt(header, res.Range.Offset())
-	return header, err
+	b := make(recordbatch.Batch, min(res.Range.Len(), maxBytes))
+	_, err := res.Range.ReadAt(b, res.Range.Offset())
+	return b, err
 }
 
 // Copy appends whole batches with their offsets, and stamps them with the leader epoch in place. It blocks on the disk.
@@ -178,7 +180,7 @@ func (m *Mirror) Settled(state operations.MirrorState) bool {
 func (m *Mirror) settleStart() error {
 	start := m.log.LogStartOffset()
 	if !m.isRemote(start) { // a failover must not need the object store, nor an intact first batch
-		if first, err := m.headerAt(start); err == nil && first != nil && first.IsProducerReset() {
+		if first, err := m.batchAt(start, recordbatch.HeaderSize); err == nil && first != nil && first.IsProducerReset() {
 			start = first.NextOffset()
 		}
 	}

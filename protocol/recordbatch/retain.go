@@ -15,7 +15,7 @@ const NoDeleteHorizon int64 = -1
 // buffers, which grow to the largest decompressed batch it has seen.
 type Retainer struct {
 	records []byte // the kept records, uncompressed
-	moved   []byte // the kept records, rebased on another base timestamp
+	moved   []byte // the kept records, rebased on another base timestamp or offset
 	out     []byte
 	current Record // passed to keep; a local variable would be allocated for each record
 }
@@ -54,27 +54,62 @@ func (t *Retainer) Retain(b Batch, o RetainOptions, keep func(r *Record) bool) (
 	records, baseTs, attrs := t.records, b.BaseTimestamp(), b.Attributes()
 	if horizon {
 		attrs |= attrDeleteHorizon
-		records, baseTs = t.move(baseTs, o.DeleteHorizon), o.DeleteHorizon
+		records, baseTs = t.move(baseTs-o.DeleteHorizon, 0), o.DeleteHorizon
 	}
+	out, err := t.assemble(b, records, kept, maxTs)
+	if err != nil {
+		return nil, 0, err
+	}
+	binary.BigEndian.PutUint16(out[offAttributes:], uint16(attrs))
+	binary.BigEndian.PutUint64(out[offBaseTimestamp:], uint64(baseTs))
+	out.UpdateCRC()
+	return out, kept, nil
+}
+
+// Tail returns a new batch that begins at an offset within b, and has b's records from there on. Its errors are those of
+// [Retainer.Retain].
+func (b Batch) Tail(offset int64) (Batch, error) {
+	var t Retainer
+	skipped := int32(offset - b.BaseOffset())
+	kept, _, maxTs, err := t.collect(b, 0, func(r *Record) bool { return r.OffsetDelta >= skipped })
+	var out Batch
+	switch {
+	case err != nil:
+	case kept == 0:
+		out = b.Empty()
+	default:
+		out, err = t.assemble(b, t.move(0, -skipped), kept, maxTs)
+	}
+	if err != nil {
+		return nil, err
+	}
+	out.SetBaseOffset(offset)
+	binary.BigEndian.PutUint32(out[offLastOffsetDelta:], uint32(b.LastOffsetDelta()-skipped))
+	if b.BaseSequence() != NoSequence {
+		binary.BigEndian.PutUint32(out[offBaseSequence:], uint32(AddSequence(b.BaseSequence(), skipped)))
+	}
+	out.UpdateCRC()
+	return out, nil
+}
+
+// assemble returns a batch with the header of b and other records. The caller updates its checksum.
+func (t *Retainer) assemble(b Batch, records []byte, count int, maxTs int64) (_ Batch, err error) {
 	if claimed := b.MaxTimestamp(); b.TimestampType() == LogAppendTime || claimed > 0 && claimed < maxTs {
 		maxTs = claimed
 	}
 	t.out = append(t.out[:0], b[:HeaderSize]...)
 	t.out, err = appendCompressed(t.out, b.Codec(), DefaultLevel, records)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if len(t.out) > math.MaxInt32 {
-		return nil, 0, fmt.Errorf("%w: %d bytes", ErrBatchSize, len(t.out))
+		return nil, fmt.Errorf("%w: %d bytes", ErrBatchSize, len(t.out))
 	}
 	out := Batch(t.out)
 	binary.BigEndian.PutUint32(out[offLength:], uint32(len(out)-LengthOverhead))
-	binary.BigEndian.PutUint16(out[offAttributes:], uint16(attrs))
-	binary.BigEndian.PutUint64(out[offBaseTimestamp:], uint64(baseTs))
 	binary.BigEndian.PutUint64(out[offMaxTimestamp:], uint64(maxTs))
-	binary.BigEndian.PutUint32(out[offCount:], uint32(kept))
-	out.UpdateCRC()
-	return out, kept, nil
+	binary.BigEndian.PutUint32(out[offCount:], uint32(count))
+	return out, nil
 }
 
 // collect gathers the bytes of the records to keep.
@@ -96,19 +131,20 @@ func (t *Retainer) collect(b Batch, limit int64, keep func(*Record) bool) (kept 
 	return kept, tombstone, maxTs, nil
 }
 
-// move re-encodes the collected records for a new base timestamp, preserving their absolute timestamps.
-func (t *Retainer) move(from, to int64) []byte {
+// move re-encodes the collected records for a new base timestamp or offset, by adding to their deltas.
+func (t *Retainer) move(ms int64, offsets int32) []byte {
 	t.moved = t.moved[:0]
 	for rest := t.records; len(rest) > 0; {
 		length, w := varint(rest)
 		body := rest[w : w+int(length)]
 		rest = rest[w+int(length):]
-		delta, w := varlong(body[1:])
-		tail := body[1+w:]
-		delta += from - to
-		t.moved = appendVarint(t.moved, int64(1+varintSize(delta)+len(tail)))
+		timestamp, w := varlong(body[1:])
+		offset, v := varint(body[1+w:])
+		tail := body[1+w+v:]
+		timestamp, offset = timestamp+ms, offset+offsets
+		t.moved = appendVarint(t.moved, int64(1+varintSize(timestamp)+varintSize(int64(offset))+len(tail)))
 		t.moved = append(t.moved, body[0])
-		t.moved = append(appendVarint(t.moved, delta), tail...)
+		t.moved = append(appendVarint(appendVarint(t.moved, timestamp), int64(offset)), tail...)
 	}
 	return t.moved
 }

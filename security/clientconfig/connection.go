@@ -1,7 +1,7 @@
 // Package clientconfig reads a client's connection settings from a properties file, like the
 // --command-config option of Kafka's tools: security.protocol, ssl.*, sasl.mechanism and
 // sasl.jaas.config, librdkafka's keys for the same, and Confluent's keys for a schema registry.
-// Other client settings in the file are ignored.
+// Other client settings in the file are left to the caller.
 package clientconfig
 
 import (
@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/internal/lazy"
 	"kserver/internal/properties"
 	"kserver/security/certificates"
 	"kserver/security/providers"
@@ -30,6 +31,8 @@ type Connection struct {
 	Login sasl.Client
 	// Notices name the JAAS options and librdkafka's keys that have no effect.
 	Notices []string
+	// Others holds the settings that concern neither the connection nor a schema registry, such as client.id.
+	Others map[string]string
 
 	certificates   *certificates.Store // nil without TLS
 	skipVerify     bool                // any certificate of a broker is accepted
@@ -51,9 +54,28 @@ func Load(path string, environ []string) (*Connection, error) {
 				c.AddressKey = max(c.AddressKey, key)
 			}
 		}
-		c.Notices = append(c.Notices, s.untranslated()...)
+		c.Notices, c.Others = append(c.Notices, s.untranslated()...), s.others()
 	}
 	return c, err
+}
+
+var (
+	ownKey = lazy.Regexp(`^(security|ssl|sasl|enable\.(ssl|sasl)|https|java\.security|config\.providers|schema\.registry|` +
+		`(basic|bearer)\.auth|bootstrap\.servers|metadata\.broker\.list)(\.|$)`)
+	usualKey = lazy.Regexp(`^(acks|retries|debug|[a-z]+(\.[a-z0-9_]+)+)$`)
+)
+
+// others returns Connection.Others. It names an unusual key by its line, because that may be the rest of a password.
+func (s settings) others() map[string]string {
+	others := map[string]string{}
+	for key, e := range s.entries {
+		if !usualKey().MatchString(key) {
+			others[fmt.Sprint("line ", e.Line)] = ""
+		} else if !ownKey().MatchString(key) {
+			others[key] = strings.TrimSpace(e.Value)
+		}
+	}
+	return others
 }
 
 func read(path string, environ []string) (settings, error) {
