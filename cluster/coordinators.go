@@ -147,7 +147,7 @@ func (n *Node) composeShares(shares *backend.Shares) error {
 func (n *Node) deadLetterWriter() *deadletter.Writer {
 	return &deadletter.Writer{
 		NodeID: n.cfg.Broker.NodeID, Image: n.control.Image, Replicas: n.replicas, Peers: n.peers, Nodes: n.control.BrokerNode,
-		Do: n.env.Do, Clock: n.env.Clock, Logger: n.logger,
+		Do: n.env.Do, Clock: n.env.Clock, Majority: &n.majority, Logger: n.logger,
 		Settings: func(id string) configs.DeadLetters {
 			return n.live.Current().ShareGroup(n.groupOverrides(id)).DeadLetters
 		},

@@ -56,9 +56,11 @@ type Writer struct {
 	// Nodes returns the address of a broker.
 	Nodes func(id int32) (peer.Node, bool)
 	// Do schedules a function that may block. bytes is the memory that it is expected to use.
-	Do     func(bytes int64, run func())
-	Clock  clock.Clock
-	Logger *slog.Logger
+	Do    func(bytes int64, run func())
+	Clock clock.Clock
+	// Majority keeps a clock that is behind from making dead letters expire early. It may be nil.
+	Majority *clock.Majority
+	Logger   *slog.Logger
 
 	Metrics Metrics
 	closed  atomic.Bool
@@ -156,7 +158,7 @@ func (j *job) created(err error) {
 // send builds a batch and produces it. The job holds to.maxBytes of the memory budget.
 func (j *job) send(to *destination, copyRecords bool) {
 	w := j.w
-	b, err := j.build(to.maxBytes, copyRecords, w.Clock.Now().UnixMilli())
+	b, err := j.build(to.maxBytes, copyRecords, w.Majority.Latest(w.Clock.Now()).UnixMilli())
 	held := min(len(b.batch), to.maxBytes)
 	w.memory.release(to.maxBytes - held)
 	if err != nil {

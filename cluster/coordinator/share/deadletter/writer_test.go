@@ -141,6 +141,16 @@ func (f *fixture) answer(code protocol.ErrorCode) (values []string) {
 	return values
 }
 
+func TestClockThatIsBehindAgesNoDeadLetter(t *testing.T) {
+	f := newFixture(t, "a")
+	now := f.clock.Now().AddDate(1, 0, 0)
+	f.Majority = new(clock.Majority)
+	f.Majority.Set(clock.Reading{Time: now, Received: f.clock.Now()})
+	if f.write(0, 0); f.sent[0].batch().MaxTimestamp() != now.UnixMilli() {
+		t.Errorf("the dead letter is from %v", time.UnixMilli(f.sent[0].batch().MaxTimestamp()))
+	}
+}
+
 // No error and no outage finishes a record without its dead letter.
 func TestRecordsWaitForTheirDeadLetters(t *testing.T) {
 	for _, code := range []protocol.ErrorCode{protocol.NotEnoughReplicas, protocol.TopicAuthorizationFailed, protocol.InvalidRecord} {
