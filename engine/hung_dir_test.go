@@ -24,6 +24,8 @@ type hungDir struct {
 	log    *Log
 	frozen atomic.Bool
 	thawed chan struct{}
+	// quick is the number of changes of names that end all the same, each after half of the time from which a directory hangs.
+	quick atomic.Int32
 	once   sync.Once
 }
 
@@ -57,7 +59,11 @@ func (h *hungDir) open(fsys vfs.FS) *LogManager {
 }
 
 func (h *hungDir) wait(path string) {
-	if strings.HasPrefix(path, "/b") && h.frozen.Load() {
+	switch {
+	case !strings.HasPrefix(path, "/b") || !h.frozen.Load():
+	case h.quick.Add(-1) >= 0:
+		h.clock.Advance(100 * time.Microsecond)
+	default:
 		<-h.thawed
 	}
 }
@@ -98,6 +104,26 @@ func (h *hungDir) recreate(old *Log, id [16]byte) (l *Log) {
 		h.t.Fatal(err)
 	}
 	return l
+}
+
+// No deletion takes long enough to count as hung. The clock stands still during the last, so a caller that waits for it never returns.
+func TestSlowDirIsNotAwaitedForEachDeletion(t *testing.T) {
+	h := newHungDir(t)
+	h.frozen.Store(false)
+	var partitions []TopicPartition
+	for i := range int32(5) {
+		tp := TopicPartition{Topic: "u", Partition: i}
+		h.m.PreferDir(tp, "/b")
+		create(t, h.m, tp, DefaultLogConfig())
+		partitions = append(partitions, tp)
+	}
+	h.quick.Store(4)
+	h.frozen.Store(true)
+	for _, tp := range partitions {
+		if err := h.m.Delete(tp); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func TestHungDirNewTopicOfTheSameName(t *testing.T) {

@@ -12,10 +12,15 @@ import (
 type changes struct {
 	last    atomic.Pointer[chan struct{}] // closed when the newest change has ended
 	pending PendingIO
+	// slowUntil lies in the future, as an uptime, by as long as a series of slow changes has taken.
+	slowUntil atomic.Int64
 }
 
+// slowShare is the part of the limit of Hangs from which a change is slow.
+const slowShare = 20
+
 // add queues a change. The caller must call run, which waits for the earlier changes.
-func (c *changes) add(change func() error) (run func() error) {
+func (c *changes) add(limit time.Duration, change func() error) (run func() error) {
 	ended := make(chan struct{})
 	before := c.last.Swap(&ended)
 	c.pending.Begin()
@@ -25,12 +30,30 @@ func (c *changes) add(change func() error) (run func() error) {
 		if before != nil {
 			<-*before
 		}
+		defer c.noteDuration(c.pending.uptime(), limit)
 		return change()
 	}
 }
 
+func (c *changes) noteDuration(began, limit time.Duration) {
+	if now := c.pending.uptime(); now-began >= limit/slowShare {
+		series := max(0, time.Duration(c.slowUntil.Load())-began) + now - began
+		c.slowUntil.Store(int64(now + min(series, 2*limit)))
+	}
+}
+
+// wait returns how long the queue has been held up, by one change or by a series of slow ones.
+func (c *changes) wait() time.Duration {
+	if c.pending.count.Load() == 0 {
+		return 0
+	}
+	return c.pending.Wait() + max(0, time.Duration(c.slowUntil.Load())-c.pending.uptime())
+}
+
+func (d *Dir) hangLimit() time.Duration { return d.watch.cfg.Timeout / stallTicks }
+
 // Change runs change after the directory's earlier changes, however long that takes.
-func (d *Dir) Change(change func() error) error { return d.changes.add(change)() }
+func (d *Dir) Change(change func() error) error { return d.changes.add(d.hangLimit(), change)() }
 
 // ChangeOrDefer is Change, but stops waiting when the directory Hangs. The change is then deferred: it
 // completes in the background, and its error is dropped.
@@ -38,13 +61,13 @@ func (d *Dir) ChangeOrDefer(change func() error) (deferred bool, err error) {
 	if !d.Isolated() {
 		return false, d.Change(change)
 	}
-	return d.AwaitUnless(d.Hangs, d.changes.add(change))
+	return d.AwaitUnless(d.Hangs, d.changes.add(d.hangLimit(), change))
 }
 
-// Hangs reports whether the directory is isolated, and its changes or its probe make no progress at the moment. Unlike
-// Stalled, it may also be true of a disk that is only slow, and it ends as soon as the disk responds.
+// Hangs reports whether the directory is isolated, and its changes or its probe make little progress at the moment. Unlike
+// Stalled, it may also be true of a disk that is only slow, and it ends as soon as the disk has caught up.
 func (d *Dir) Hangs() bool {
-	return d.Isolated() && (d.changes.pending.Wait() >= d.watch.cfg.Timeout/stallTicks || d.watch.probeIsSlow())
+	return d.Isolated() && (d.changes.wait() >= d.hangLimit() || d.watch.probeIsSlow())
 }
 
 // Responds reports whether the earlier changes and one write complete before the directory Hangs.
