@@ -105,6 +105,31 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 	}
 }
 
+func TestReplacementKeepsTheAuthorizer(t *testing.T) {
+	t.Parallel()
+	const key, class = "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	c, servers := withoutVoters(t, 2, key, class, "super.users", "User:ANONYMOUS")
+	c.start(1)
+	c.set(2, "controller.quorum.bootstrap.servers", servers[0])
+	c.start(2)
+	c.stop(2)
+	c.set(2, "log.dirs", t.TempDir(), key, "")
+	for range 2 {
+		b, err := newBroker(c.config(2))
+		if err == nil {
+			stopBroker(t, b)
+		}
+		if err == nil || !strings.Contains(err.Error(), "set "+key+"="+class) {
+			t.Fatalf("the start without the authorizer: %v", err)
+		}
+	}
+	c.set(2, key, class)
+	c.start(2)
+	c.stop(2)
+	c.set(2, key, "") // on its own disk, this is a rolling change
+	c.start(2)
+}
+
 func TestOnlyProofStopsASingleNode(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "auto", t.TempDir(), growable...)

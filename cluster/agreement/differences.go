@@ -2,10 +2,12 @@ package agreement
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/internal/retention"
 	"kserver/protocol/operations"
 )
 
@@ -23,7 +25,19 @@ func Fits(image *metadata.MetadataImage, b *metadata.Broker) bool {
 }
 
 // Differences lists the values that differ from the most common one, by broker and key.
-func Differences(image *metadata.MetadataImage) (found []operations.Difference) {
+func Differences(image *metadata.MetadataImage) []operations.Difference {
+	found := differences(image)
+	// A broker that is down may stay so, and its retention would fill the others' disks.
+	keeps := func(b *metadata.Broker) bool { return b.Fenced && LostWithout(image, b.ID) != "" }
+	if len(found) > 0 && slices.ContainsFunc(image.Brokers(), keeps) {
+		for i, d := range found {
+			found[i].Serious = d.Serious || slices.ContainsFunc(retention.Keys, func(key string) bool { return configs.BrokerKey(key) == d.Key })
+		}
+	}
+	return found
+}
+
+func differences(image *metadata.MetadataImage) (found []operations.Difference) {
 	others, usual := established(image, nil), map[string]broker{}
 	for _, registration := range image.Brokers() {
 		b := resolve(image, registration, nil)
@@ -73,10 +87,31 @@ func CheckEnforces(image *metadata.MetadataImage, id int32) error {
 	if !image.HeldBack(id) {
 		return nil
 	}
-	for _, d := range Differences(image) {
-		permits := (d.Key == configs.AuthorizerClass && d.Value == "") || (d.Key == configs.AllowEveryone && d.Value == "true")
-		if d.Node == id && permits {
+	for _, d := range differences(image) {
+		if d.Node == id && permits(d.Key, d.Value) {
 			return errors.New(d.String())
+		}
+	}
+	return nil
+}
+
+// permits reports whether a value allows what another value of its key may deny.
+func permits(key, value string) bool {
+	return (key == configs.AuthorizerClass && value == "") || (key == configs.AllowEveryone && value == "true")
+}
+
+// CheckReplacement returns an error if b takes the place of a registered broker with none of its log directories, and would allow
+// what that broker has denied. It cannot be held back, because it inherits the replicas.
+func CheckReplacement(image *metadata.MetadataImage, b *metadata.Broker) error {
+	old, known := image.Broker(b.ID)
+	if !known || slices.ContainsFunc(old.LogDirs, func(dir metadata.UUID) bool { return slices.Contains(b.LogDirs, dir) }) {
+		return nil
+	}
+	before, now := resolve(image, old, nil), resolve(image, b, nil)
+	for _, key := range now.keys() {
+		if before.values[configs.AuthorizerClass] != "" && permits(key, now.values[key]) && !permits(key, before.values[key]) {
+			return fmt.Errorf("this node replaces broker %d, and would allow what that has denied: set %s=%s. "+
+				"If you want another value, change it once the node has joined", b.ID, key, before.values[key])
 		}
 	}
 	return nil

@@ -72,7 +72,7 @@ func LostWithout(image *metadata.MetadataImage, id int32) string {
 			}
 		}
 	}
-	if len(after) == 0 || len(Differences(image)) == 0 {
+	if len(after) == 0 || len(differences(image)) == 0 {
 		return ""
 	}
 	lost := retention.All

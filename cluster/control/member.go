@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"kserver/cluster/agreement"
 	"kserver/cluster/configs"
 	"kserver/cluster/control/membership"
 	"kserver/cluster/metadata"
@@ -18,6 +19,10 @@ func (p *Plane) newMember() (*membership.Member, error) {
 	}
 	plan, err := p.publisher.CheckLogDirs(image)
 	if err != nil {
+		return nil, err
+	}
+	self := metadata.Broker{ID: p.cfg.Broker.NodeID, LogDirs: plan.Register, Features: declaredSettings(p.cfg.Broker)}
+	if err := agreement.CheckReplacement(image, &self); err != nil {
 		return nil, err
 	}
 	incarnation, err := metadata.NewUUID(p.cfg.Random)
@@ -41,7 +46,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		Time:         p.skew.takeTime,
 		Leaders:      p.cfg.Replicas(),
 		AssumedLease: metadata.LongestLease(max(session.Timeout, 2*session.HeartbeatInterval), session.HeartbeatInterval),
-		Declared:     declaredSettings(p.cfg.Broker),
+		Declared:     self.Features,
 		Controller:   &toController,
 		Published:    func() int64 { return p.Image().Version },
 		Fenced:       p.fenced,

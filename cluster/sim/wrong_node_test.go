@@ -277,6 +277,26 @@ func TestOneOfTwoIsWrong(t *testing.T) {
 	}
 }
 
+// TestStoppedBrokerDecidesTheRetention: of two brokers, the one that keeps more decides.
+func TestStoppedBrokerDecidesTheRetention(t *testing.T) {
+	t.Parallel()
+	s := plainShape(2)
+	s.Roles, s.Replicas, s.MinISR = layout(0, 1, 1), 2, 1
+	runExpiring(t, 0, s, func(e *expiring) {
+		e.restart(e.machine(2), longRetention)
+		e.expectHealth(true, longRetention.health)
+		e.machine(2).die(false)
+		e.expect("the difference is no problem", func() string {
+			if said := fmt.Sprint(e.status().Health.Problems); !strings.Contains(said, longRetention.health) {
+				return said
+			}
+			return ""
+		})
+		e.call(1, clientPort, alterBroker("", longRetention.key, fmt.Sprint(keptFor.Milliseconds())))
+		e.expectExpiry(nil, agingTopic)
+	})
+}
+
 func TestNewBrokerIsHeldBack(t *testing.T) {
 	for _, k := range []mistake{shortRetention, longRetention, noAuthorizer, noBucket} {
 		t.Run(k.String(), func(t *testing.T) {
