@@ -12,10 +12,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
-
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"kserver/engine/objstore"
 )
@@ -58,6 +54,29 @@ func TestRoleDoesNotReplaceProfile(t *testing.T) {
 	}
 }
 
+func TestMissingCredentialsAreDenied(t *testing.T) {
+	role := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		t.Errorf("unexpected request: %s %s", r.Method, r.URL)
+		fail(w, http.StatusForbidden, "AccessDenied")
+	}))
+	defer role.Close()
+	isolate(t, "", "AWS_CONTAINER_CREDENTIALS_FULL_URI", role.URL)
+	for _, options := range []string{"", "&credentials=static", "&region=r", "&region=r&dialect=google"} { // none allows the role
+		location, err := objstore.ParseLocation("s3://test?endpoint=" + role.URL + options)
+		must(t, err)
+		s, err := New(Config{Location: location})
+		must(t, err)
+		_, _, getErr := s.Get(t.Context(), "k", 0, 1)
+		_, putErr := s.Put(t.Context(), "k", strings.NewReader("x"), 1, objstore.Condition{Absent: true})
+		for _, err := range []error{getErr, putErr} {
+			if !errors.Is(err, objstore.ErrDenied) || !strings.Contains(err.Error(), "found no credentials") {
+				t.Errorf("%q: %v", options, err)
+			}
+		}
+		must(t, s.Close())
+	}
+}
+
 func TestRegionAndBundleOfTheEnvironment(t *testing.T) {
 	var lookups atomic.Int32
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -88,37 +107,6 @@ func TestRegionAndBundleOfTheEnvironment(t *testing.T) {
 		}
 		must(t, s.Close())
 	}
-}
-
-// onceOnly gives credentials for an hour, and then fails.
-type onceOnly struct {
-	credentials.FileAWSCredentials
-	calls int
-}
-
-func (p *onceOnly) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	if p.calls++; p.calls > 1 {
-		return credentials.Value{}, errors.New("down")
-	}
-	value := credentials.Value{AccessKeyID: "id", SecretAccessKey: "s", Expiration: time.Now().Add(time.Hour)}
-	p.SetExpiration(value.Expiration, credentials.DefaultExpiryWindow)
-	return value, nil
-}
-
-func TestFailedRenewalKeepsValidCredentials(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		provider := &onceOnly{}
-		c := credentials.New(&chain{sources: []source{{"role", provider}}})
-		for second := range 3601 {
-			if _, err := c.GetWithContext(nil); (err == nil) != (second < 3600) {
-				t.Fatalf("after %d s: %v", second, err)
-			}
-			time.Sleep(time.Second)
-		}
-		if provider.calls < 10 || provider.calls > 30 {
-			t.Errorf("%d requests", provider.calls)
-		}
-	})
 }
 
 // The store answers 403 to a wrong region and to a missing permission alike. Its CA is trusted without the bundle.

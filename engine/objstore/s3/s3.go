@@ -21,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"kserver/engine/objstore"
+	"kserver/security/awsidentity"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 // Config configures a Store.
 type Config struct {
 	Location objstore.Location
-	// AccessKeyID and SecretAccessKey, if set, are the only credentials that are used. Otherwise see newCredentials.
+	// AccessKeyID and SecretAccessKey, if set, are the only credentials that are used. Otherwise see package awsidentity.
 	AccessKeyID, SecretAccessKey string
 }
 
@@ -68,10 +69,10 @@ func New(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = maxIdleConns
-	profile := readProfile()
+	profile := awsidentity.ReadProfile("")
 	s := &Store{
 		bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg, profile, transport), partBytes: partBytes,
-		google: l.Google, encryption: encryptionHeaders(l), keyPause: time.Second, badBundle: profile.trustBundle(transport),
+		google: l.Google, encryption: encryptionHeaders(l), keyPause: time.Second, badBundle: profile.TrustBundle(transport),
 	}
 	options := minio.Options{Creds: s.credentials, Secure: !l.PlainHTTP, Region: l.Region}
 	endpoint := l.Endpoint
@@ -85,8 +86,8 @@ func New(cfg Config) (*Store, error) {
 		endpoint = amazonEndpoint // the library chooses the host of the region
 	}
 	inRegion := func(t http.RoundTripper) http.RoundTripper { return t }
-	if fixed := options; l.Region == "" && !l.Google && profile.region() != "" {
-		fixed.Region = profile.region()
+	if fixed := options; l.Region == "" && !l.Google && profile.Region() != "" {
+		fixed.Region = profile.Region()
 		client, err := s.newClient(endpoint, fixed, transport, 1)
 		if err != nil {
 			return nil, err
@@ -97,7 +98,7 @@ func New(cfg Config) (*Store, error) {
 			return nil, err
 		}
 		inRegion = func(t http.RoundTripper) http.RoundTripper {
-			return preferredRegion{t, profile.region(), l.Bucket, l.Prefix, client, fallback}
+			return preferredRegion{t, profile.Region(), l.Bucket, l.Prefix, client, fallback}
 		}
 	}
 	if s.client, err = s.newClient(endpoint, options, inRegion(transport), attempts); err != nil {
@@ -110,6 +111,13 @@ func New(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+func newCredentials(cfg Config, p awsidentity.Profile, transport http.RoundTripper) *credentials.Credentials {
+	if cfg.AccessKeyID != "" {
+		return credentials.NewStaticV4(cfg.AccessKeyID, cfg.SecretAccessKey, "")
+	}
+	return p.Credentials(cfg.Location.RoleCredentials, transport)
 }
 
 func (s *Store) newClient(endpoint string, options minio.Options, transport http.RoundTripper, attempts int) (*minio.Core, error) {
@@ -251,6 +259,9 @@ func (s *Store) info(o minio.ObjectInfo) objstore.Info {
 func (s *Store) explain(op, key string, err error) error {
 	if s.badBundle != nil && errors.As(err, new(*tls.CertificateVerificationError)) {
 		return fmt.Errorf("%s %s: %w (%v)", op, key, err, s.badBundle)
+	}
+	if errors.Is(err, awsidentity.ErrNoCredentials) {
+		return fmt.Errorf("%s %s: %w: %w", op, key, objstore.ErrDenied, err)
 	}
 	response, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {

@@ -6,13 +6,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
-
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"kserver/engine/objstore"
 )
@@ -76,45 +72,5 @@ func TestIgnoredRangeIsAnError(t *testing.T) {
 	s, _ := scripted(t, func(w http.ResponseWriter, _ int32) { fmt.Fprint(w, "whole object") })
 	if _, _, err := s.Get(t.Context(), "k", 6, 3); err == nil || !strings.Contains(err.Error(), "from byte 6") {
 		t.Error(err)
-	}
-}
-
-func TestChain(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "credentials")
-	c := &chain{sources: []source{
-		{"first", &credentials.Static{}},
-		{"file", &credentials.FileAWSCredentials{Filename: file, Profile: "default"}},
-	}}
-	must(t, os.WriteFile(file, []byte("[default]\na line with a secret\n"), 0o600))
-	const want = "access denied: found no credentials (first: no keys; file: malformed, or without the profile)"
-	if _, err := c.Retrieve(); fmt.Sprint(err) != want || !errors.Is(err, objstore.ErrDenied) || !c.IsExpired() {
-		t.Errorf("got %v", err)
-	}
-	must(t, os.WriteFile(file, []byte("[default]\naws_access_key_id=id\naws_secret_access_key=key\n"), 0o600))
-	if value, err := c.Retrieve(); err != nil || value.AccessKeyID != "id" {
-		t.Errorf("got %q, %v", value.AccessKeyID, err)
-	}
-}
-
-// This test only asks the question; it creates no provider.
-func TestMayAskForRole(t *testing.T) {
-	const disabled = "AWS_EC2_METADATA_DISABLED"
-	for _, test := range []struct {
-		options string
-		env     map[string]string
-		want    bool
-	}{
-		{"", nil, true},
-		{"credentials=static", nil, false},
-		{"endpoint=http://127.0.0.1:1", nil, false},
-		{"endpoint=http://127.0.0.1:1&credentials=role", nil, true},
-		{"", map[string]string{disabled: "TRUE"}, false},
-		{"", map[string]string{disabled: "true", "AWS_WEB_IDENTITY_TOKEN_FILE": "token"}, true},
-	} {
-		location, err := objstore.ParseLocation("s3://test?" + test.options)
-		must(t, err)
-		if got := mayAskForRole(location, func(name string) string { return test.env[name] }); got != test.want {
-			t.Errorf("%q with %v: %v", test.options, test.env, got)
-		}
 	}
 }

@@ -26,6 +26,7 @@ var allowed = []rule{
 	// Security.
 	{"security/acl", nil},
 	{"security/audit", nil},
+	{"security/awsidentity", nil},
 	{"security/providers", nil},
 	{"security/certificates/...", []string{"security/certificates/..."}},
 	{"security/sasl", []string{"security/certificates"}},
@@ -47,6 +48,7 @@ var allowed = []rule{
 	{"netio", []string{"netio/uring", "sendfile"}},
 	{"protocol", []string{"protocol/recordbatch"}},
 	{"engine/vfs", nil},
+	{"engine/objstore/s3", []string{"engine/objstore", "security/awsidentity"}},
 	{"engine/objstore/...", []string{"engine/objstore"}},
 	{"engine/internal/parallel", nil},
 	{"engine/internal/ondisk", []string{"engine/vfs", "pagecache", "protocol/recordbatch"}},

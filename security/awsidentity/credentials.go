@@ -1,4 +1,6 @@
-package s3
+// Package awsidentity finds the AWS credentials of this process, in its environment, in the AWS files, or from the role of its
+// pod, task or machine. It contacts no service until the credentials are used. Any goroutine may use them.
+package awsidentity
 
 import (
 	"errors"
@@ -10,8 +12,6 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
-
-	"kserver/engine/objstore"
 )
 
 const (
@@ -21,31 +21,32 @@ const (
 	renewBackoff = 30 * time.Second
 )
 
-// newCredentials returns the keys of cfg if it has any. Otherwise it uses the first of these that has keys: the AWS
-// environment variables, the AWS credentials file, and, if allowed, the role of the pod, task or machine.
-func newCredentials(cfg Config, p profile, transport http.RoundTripper) *credentials.Credentials {
-	if cfg.AccessKeyID != "" {
-		return credentials.NewStaticV4(cfg.AccessKeyID, cfg.SecretAccessKey, "")
-	}
-	c := &chain{sources: []source{
-		{"AWS_ACCESS_KEY_ID", &credentials.EnvAWS{}},
-		{"credentials file", &credentials.FileAWSCredentials{Profile: profileName()}},
-	}}
-	if p["role_arn"] != "" {
-		c.sources[1] = source{"profile", new(assumedRole)}
-	}
-	if mayAskForRole(cfg.Location, os.Getenv) && !p.namesIdentity() {
+// ErrNoCredentials means that no source has keys. The error that wraps it gives the reason for each source, and no secret.
+var ErrNoCredentials = errors.New("found no credentials")
+
+// Credentials uses the first of these that has keys: the AWS environment variables, the profile, and, if withRole is set, the
+// role of the pod, task or machine. Temporary credentials are renewed on use, after 80% of their lifetime.
+func (p Profile) Credentials(withRole bool, transport http.RoundTripper) *credentials.Credentials {
+	c := &chain{sources: []source{{"AWS_ACCESS_KEY_ID", &credentials.EnvAWS{}}, p.source()}}
+	if withRole && mayAskForRole(os.Getenv) && !p.namesIdentity() {
 		c.sources = append(c.sources, source{"role", &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: roleTimeout}}})
 	}
 	return credentials.New(c)
 }
 
+func (p Profile) source() source {
+	if p.settings["role_arn"] != "" {
+		return source{"profile", new(assumedRole)}
+	}
+	return source{"credentials file", &credentials.FileAWSCredentials{Profile: p.name}}
+}
+
 // mayAskForRole obeys AWS_EC2_METADATA_DISABLED, which the library ignores. The library asks the metadata service
 // only if none of the other three variables is set.
-func mayAskForRole(l objstore.Location, getenv func(string) string) bool {
+func mayAskForRole(getenv func(string) string) bool {
 	ownService := getenv("AWS_WEB_IDENTITY_TOKEN_FILE")+getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+
 		getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != ""
-	return l.RoleCredentials && (ownService || !strings.EqualFold(getenv("AWS_EC2_METADATA_DISABLED"), "true"))
+	return ownService || !strings.EqualFold(getenv("AWS_EC2_METADATA_DISABLED"), "true")
 }
 
 // assumedRole refuses a profile with role_arn. The library would use the profile's own keys instead of the role.
@@ -100,7 +101,7 @@ func (c *chain) search(cc *credentials.CredContext) (credentials.Provider, crede
 			return s.provider, value, nil
 		}
 	}
-	return nil, credentials.Value{}, fmt.Errorf("%w: found no credentials (%s)", objstore.ErrDenied, strings.Join(tried, "; "))
+	return nil, credentials.Value{}, fmt.Errorf("%w (%s)", ErrNoCredentials, strings.Join(tried, "; "))
 }
 
 func (c *chain) Retrieve() (credentials.Value, error) { return c.RetrieveWithCredContext(nil) }
