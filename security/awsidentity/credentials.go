@@ -19,6 +19,9 @@ const (
 	roleTimeout = 5 * time.Second
 	// renewBackoff is the time after a failed renewal for which credentials that are still valid are used.
 	renewBackoff = 30 * time.Second
+	// sessionName is the default name of a role's session. It is part of the principal, which must not change when a Kafka
+	// connection reauthenticates. The library would choose a new name for each renewal.
+	sessionName = "kserver"
 )
 
 // ErrNoCredentials means that no source has keys. The error that wraps it gives the reason for each source, and no secret.
@@ -29,9 +32,16 @@ var ErrNoCredentials = errors.New("found no credentials")
 func (p Profile) Credentials(withRole bool, transport http.RoundTripper) *credentials.Credentials {
 	c := &chain{sources: []source{{"AWS_ACCESS_KEY_ID", &credentials.EnvAWS{}}, p.source()}}
 	if withRole && mayAskForRole(os.Getenv) && !p.namesIdentity() {
-		c.sources = append(c.sources, source{"role", &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: roleTimeout}}})
+		role := &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: roleTimeout}}
+		role.EKSIdentity.RoleSessionName = sessionName
+		c.sources = append(c.sources, source{"role", role})
 	}
 	return credentials.New(c)
+}
+
+// OwnCredentials is like Credentials, but uses only the profile.
+func (p Profile) OwnCredentials() *credentials.Credentials {
+	return credentials.New(&chain{sources: []source{p.source()}})
 }
 
 func (p Profile) source() source {
