@@ -162,6 +162,10 @@ func (s settings) login(c *Connection) (err error) {
 	s.rename("sasl.mechanisms", mechanismKey)
 	mechanism := s.text(mechanismKey, sasl.GSSAPI)
 	setting := func(key string) string { return s.text(key, s.system[key].Value) }
+	if s.asksForIAM() {
+		c.Login, err = s.iamLogin(c.Encrypted(), setting(sasl.JAASFileKey))
+		return err
+	}
 	var jaas sasl.JAAS
 	key := jaasKey
 	if line, ok := s.get(jaasKey); ok {

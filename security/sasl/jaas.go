@@ -32,6 +32,11 @@ var modules = map[string]string{
 // ParseJAAS parses the value of sasl.jaas.config, with the comments and quotes that Kafka allows.
 // Errors quote only option names, since any other text may be a password.
 func ParseJAAS(text string) (JAAS, error) {
+	return ParseJAASOf(text, slices.Sorted(maps.Keys(modules))...)
+}
+
+// ParseJAASOf is ParseJAAS for the given classes. Mechanism is "" for a class that this package does not implement.
+func ParseJAASOf(text string, classes ...string) (JAAS, error) {
 	tokens, err := jaasTokens(text, "=;")
 	if err != nil {
 		return JAAS{}, err
@@ -39,8 +44,8 @@ func ParseJAAS(text string) (JAAS, error) {
 	if len(tokens) == 0 {
 		return JAAS{}, errors.New("names no login module")
 	}
-	if _, known := modules[tokens[0].text]; !known {
-		return JAAS{}, fmt.Errorf("does not start with one of the login modules %s", strings.Join(slices.Sorted(maps.Keys(modules)), ", "))
+	if !slices.Contains(classes, tokens[0].text) {
+		return JAAS{}, fmt.Errorf("does not start with one of the login modules %s", strings.Join(classes, ", "))
 	}
 	j, rest, err := parseModule(tokens)
 	if len(rest) > 0 {

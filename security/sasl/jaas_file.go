@@ -142,6 +142,16 @@ func (s JAASSection) ClientModule(mechanism string) JAAS {
 	return j
 }
 
+// ModuleOf returns the first login module of a class, which this package need not implement.
+func (s JAASSection) ModuleOf(class string) (JAAS, error) {
+	for _, entry := range s {
+		if entry.class == class {
+			return entry.JAAS, nil
+		}
+	}
+	return JAAS{}, fmt.Errorf("has no login module %s", class)
+}
+
 // Unused returns a notice for each module whose class kserver does not implement.
 func (s JAASSection) Unused() (notices []string) {
 	for _, entry := range s {

@@ -30,7 +30,7 @@ var allowed = []rule{
 	{"security/providers", nil},
 	{"security/certificates/...", []string{"security/certificates/..."}},
 	{"security/sasl", []string{"security/certificates"}},
-	{"security/clientconfig", []string{"security/certificates", "security/providers", "security/sasl"}},
+	{"security/clientconfig", []string{"security/awsidentity", "security/certificates", "security/providers", "security/sasl"}},
 
 	// Schemas. They know neither brokers nor HTTP.
 	{"schema/format/...", []string{"schema/format"}},
