@@ -48,6 +48,7 @@ var allowed = []rule{
 	{"netio", []string{"netio/uring", "sendfile"}},
 	{"protocol", []string{"protocol/recordbatch"}},
 	{"engine/vfs", nil},
+	{"engine/objstore", nil},
 	{"engine/objstore/s3", []string{"engine/objstore", "security/awsidentity"}},
 	{"engine/objstore/...", []string{"engine/objstore"}},
 	{"engine/internal/parallel", nil},
