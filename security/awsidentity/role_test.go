@@ -38,7 +38,8 @@ func TestWebIdentityHasFixedSessionName(t *testing.T) {
 	must(t, os.WriteFile(token, []byte("t"), 0o600))
 	for name, value := range map[string]string{
 		"AWS_WEB_IDENTITY_TOKEN_FILE": token, "AWS_ROLE_ARN": "r", "AWS_ROLE_SESSION_NAME": "", "AWS_REGION": "", "AWS_ACCESS_KEY_ID": "",
-		"AWS_ACCESS_KEY": "", "AWS_CONFIG_FILE": dir + "/none", "AWS_SHARED_CREDENTIALS_FILE": dir + "/none", "AWS_EC2_METADATA_DISABLED": "true",
+		"AWS_ACCESS_KEY": "", "AWS_CONFIG_FILE": dir + "/none", "AWS_SHARED_CREDENTIALS_FILE": dir + "/none",
+		"AWS_EC2_METADATA_DISABLED": "true",
 	} {
 		t.Setenv(name, value)
 	}

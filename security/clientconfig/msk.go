@@ -125,7 +125,8 @@ func newIAMClient(options map[string]string) *iamClient {
 	}
 	if arn := options["awsRoleArn"]; arn != "" {
 		c.keys = awsidentity.Role{
-			ARN: arn, SessionName: options["awsRoleSessionName"], ExternalID: options["awsRoleExternalId"], STSRegion: options["awsStsRegion"],
+			ARN: arn, SessionName: options["awsRoleSessionName"], ExternalID: options["awsRoleExternalId"],
+			STSRegion: options["awsStsRegion"],
 		}.Credentials(c.keys, transport)
 	}
 	return c
@@ -139,7 +140,8 @@ func (c *iamClient) Authenticate(ctx context.Context, address string) (sasl.Sess
 		return nil, nil, fmt.Errorf("IAM login: %w", errors.Join(err, c.badBundle))
 	}
 	auth := aws.Auth{
-		AccessKey: keys.AccessKeyID, SecretKey: keys.SecretAccessKey, SessionToken: keys.SessionToken, UserAgent: "kserver/" + version.Number,
+		AccessKey: keys.AccessKeyID, SecretKey: keys.SecretAccessKey, SessionToken: keys.SessionToken,
+		UserAgent: "kserver/" + version.Number,
 	}
 	session, message, err := auth.AsManagedStreamingIAMMechanism().Authenticate(ctx, address)
 	if err != nil {

@@ -90,22 +90,22 @@ func TestIAMSettings(t *testing.T) {
 	usual := iamFile + iamLine("")
 	for text, want := range map[string]string{
 		usual: "",
-		iamFile + iamLine(`awsProfileName="p" awsAddDefaultProviders="false" awsDebugCreds=false`): "",
-		iamFile + jaasFile(iamModule+" required"):                                                  "",
-		iamFile + jaasFile(iamModule+" required awsMaxRetries=1"):                                  "has the option awsMaxRetries, which kserver does not support",
-		iamFile + jaasFile("a.Module required"):                                                    "has no login module " + iamModule,
-		iamFile:                                                                                    "sasl.jaas.config names no login module",
-		oauth:                                                                                      "c.properties:2: sasl.mechanism must be AWS_MSK_IAM",
-		"security.protocol=SASL_SSL\n" + iamLine(""):                                               "sasl.mechanism must be AWS_MSK_IAM",
-		usual + "security.protocol=SASL_PLAINTEXT":                                                 "c.properties:5: security.protocol must be SASL_SSL",
-		usual + clientHandlerKey + "=a.Handler":                                                    "cannot load Java classes",
-		usual + loginHandlerKey + "=a.Handler":                                                     "delete it",
-		iamFile + iamLine(`awsRoleSecretAccessKey="hunter2"`):                                      "c.properties:4: sasl.jaas.config has the option awsRoleSecretAccessKey",
-		iamFile + iamLine(`awsDebugCreds=true`):                                                    "only with the value false",
-		iamFile + iamLine(`awsRoleArn=""`):                                                         "empty value for the option awsRoleArn",
-		iamFile + iamLine(`awsRoleExternalId="hunter2"`):                                           "needs awsRoleArn",
-		iamFile + iamLine(`awsAddDefaultProviders=false`):                                          "needs awsProfileName or awsRoleArn",
-		iamFile + iamLine(`awsRoleArn=r awsProfileName=p`):                                         "has both",
+		iamFile + iamLine(`awsProfileName=p awsAddDefaultProviders=false`): "",
+		iamFile + jaasFile(iamModule+" required"):                          "",
+		iamFile + jaasFile(iamModule+" required awsMaxRetries=1"):          "awsMaxRetries, which kserver does not support",
+		iamFile + jaasFile("a.Module required"):                            "has no login module " + iamModule,
+		iamFile:                                                            "sasl.jaas.config names no login module",
+		oauth:                                                              "c.properties:2: sasl.mechanism must be AWS_MSK_IAM",
+		"security.protocol=SASL_SSL\n" + iamLine(""):                       "sasl.mechanism must be AWS_MSK_IAM",
+		usual + "security.protocol=SASL_PLAINTEXT":                         "c.properties:5: security.protocol must be SASL_SSL",
+		usual + clientHandlerKey + "=a.Handler":                            "cannot load Java classes",
+		usual + loginHandlerKey + "=a.Handler":                             "delete it",
+		iamFile + iamLine(`awsRoleSecretAccessKey="hunter2"`):              "c.properties:4: sasl.jaas.config has the option awsRoleSecret",
+		iamFile + iamLine(`awsDebugCreds=true`):                            "only with the value false",
+		iamFile + iamLine(`awsRoleArn=""`):                                 "empty value for the option awsRoleArn",
+		iamFile + iamLine(`awsRoleExternalId="hunter2"`):                   "needs awsRoleArn",
+		iamFile + iamLine(`awsAddDefaultProviders=false`):                  "needs awsProfileName or awsRoleArn",
+		iamFile + iamLine(`awsRoleArn=r awsProfileName=p`):                 "has both",
 	} {
 		switch c, err := loadText(t, text); {
 		case want == "" && (err != nil || c.Login.Name() != iamMechanism || len(c.Notices) > 0):
@@ -166,13 +166,14 @@ func TestIAMIdentity(t *testing.T) {
 	}
 }
 
-// The task's credentials and the first two of the role expire at once, so each login has to renew both.
+// The task's credentials and the first two of the role expire at once, so the next login has to renew both.
 func TestIAMRoleIsRenewed(t *testing.T) {
 	var tasks, roles atomic.Int32
 	var deny atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/task" {
-			fmt.Fprintf(w, `{"AccessKeyId":"task%d","SecretAccessKey":"s","Token":"hunter2","Expiration":"2001-01-01T00:00:00Z"}`, tasks.Add(1))
+			fmt.Fprintf(w, `{"AccessKeyId":"task%d","SecretAccessKey":"s","Token":"hunter2","Expiration":"2001-01-01T00:00:00Z"}`,
+				tasks.Add(1))
 			return
 		}
 		const namespace = `xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`
