@@ -26,10 +26,11 @@ var allowed = []rule{
 	// Security.
 	{"security/acl", nil},
 	{"security/audit", nil},
+	{"security/awsidentity", nil},
 	{"security/providers", nil},
 	{"security/certificates/...", []string{"security/certificates/..."}},
 	{"security/sasl", []string{"security/certificates"}},
-	{"security/clientconfig", []string{"security/certificates", "security/providers", "security/sasl"}},
+	{"security/clientconfig", []string{"security/awsidentity", "security/certificates", "security/providers", "security/sasl"}},
 
 	// Schemas. They know neither brokers nor HTTP.
 	{"schema/format/...", []string{"schema/format"}},
@@ -47,6 +48,8 @@ var allowed = []rule{
 	{"netio", []string{"netio/uring", "sendfile"}},
 	{"protocol", []string{"protocol/recordbatch"}},
 	{"engine/vfs", nil},
+	{"engine/objstore", nil},
+	{"engine/objstore/s3", []string{"engine/objstore", "security/awsidentity"}},
 	{"engine/objstore/...", []string{"engine/objstore"}},
 	{"engine/internal/parallel", nil},
 	{"engine/internal/ondisk", []string{"engine/vfs", "pagecache", "protocol/recordbatch"}},
