@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"sync"
 
@@ -125,8 +126,10 @@ func (m *Mirror) batchAt(offset int64, maxBytes int) (recordbatch.Batch, error) 
 	}
 	defer res.Range.Release()
 	b := make(recordbatch.Batch, min(res.Range.Len(), maxBytes))
-	_, err := res.Range.ReadAt(b, res.Range.Offset())
-	return b, err
+	if _, err := res.Range.ReadAt(b, res.Range.Offset()); err != nil {
+		return nil, err
+	}
+	return b, nil
 }
 
 // Copy appends whole batches with their offsets, and stamps them with the leader epoch in place. It blocks on the disk.
@@ -190,8 +193,20 @@ func (m *Mirror) settleStart() error {
 	return nil
 }
 
+// coverEmptyEnd returns a marker if the log ends in a batch without records, on which kafka-go loops. The source had records after
+// that batch, which a failover has cut off. The marker ends no transaction, and has an id that no producer gets.
+func (m *Mirror) coverEmptyEnd() (recordbatch.Batch, error) {
+	if m.isRemote(m.HighWatermark() - 1) {
+		return nil, nil
+	}
+	if last, _ := m.LastBatch(recordbatch.HeaderSize); last == nil || last.Count() > 0 { // damage must not prevent a failover
+		return nil, nil
+	}
+	return recordbatch.NewTxnMarker(m.m.cfg.Clock.Now().UnixMilli(), math.MaxInt64, 0, recordbatch.TxnMarker{})
+}
+
 // Seal aborts the open transactions, and with reset appends a producer reset. It blocks on the disk.
-func (m *Mirror) Seal(reset bool) error {
+func (m *Mirror) Seal(failover, reset bool) error {
 	if err := m.Open(); err != nil {
 		return err
 	}
@@ -213,10 +228,14 @@ func (m *Mirror) Seal(reset bool) error {
 	if reset && end > 0 {
 		batches = append(batches, recordbatch.NewProducerReset(0)...)
 	}
-	if err := m.settleStart(); err != nil || batches == nil {
+	err := m.settleStart()
+	if err == nil && failover && batches == nil {
+		batches, err = m.coverEmptyEnd()
+	}
+	if err != nil || batches == nil {
 		return err
 	}
-	_, err := m.log.AppendAsLeader(batches, engine.AppendOptions{LeaderEpoch: m.epoch, Origin: engine.OriginCoordinator, AtOffset: &end})
+	_, err = m.log.AppendAsLeader(batches, engine.AppendOptions{LeaderEpoch: m.epoch, Origin: engine.OriginCoordinator, AtOffset: &end})
 	m.sealed = err == nil
 	m.followers.Signal()
 	return err
