@@ -26,7 +26,7 @@ type hungDir struct {
 	thawed chan struct{}
 	// quick is the number of changes of names that end all the same, each after half of the time from which a directory hangs.
 	quick atomic.Int32
-	once   sync.Once
+	once  sync.Once
 }
 
 func newHungDir(t *testing.T) *hungDir {

@@ -25,6 +25,7 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, c *catalog, 
 		return fmt.Errorf("cannot read the ACLs: %w (--acls=false does without them)", err)
 	}
 	l.noteUnseen(listed, c, s)
+	noteUncovered(listed, s)
 	weight := func(c metadata.ACLChange) int { return chunkBytes/recordsPerChange + c.Bytes() }
 	for _, change.ACLs = range chunks(l.withhold(l.planACLs(listed, s), noteUntranslated(listed, s), s), chunkBytes, weight) {
 		if _, err := l.m.change(t, &change); err != nil {
@@ -46,6 +47,26 @@ func (l *link) noteUnseen(listed map[acl.Binding]bool, c *catalog, s *survey) {
 	for _, name := range slices.Sorted(maps.Keys(unseen)) {
 		if l.selects.topic(name) && !protocol.IsInternalTopic(name) {
 			s.notice(name, "", reason)
+		}
+	}
+}
+
+// noteUncovered names the mirrors without any ACL. Kafka does not show whether it lets everyone use those.
+func noteUncovered(listed map[acl.Binding]bool, s *survey) {
+	const reason = "it has no ACL: if the source has allow.everyone.if.no.acl.found=true, add ACLs here for its clients and their groups"
+	covering := map[acl.Binding]bool{}
+	for b := range listed {
+		if b.Resource == acl.Topic {
+			covering[acl.Binding{Name: b.Name, Pattern: b.Pattern}] = true
+		}
+	}
+	for _, name := range s.mirrored {
+		covered := covering[acl.Binding{Name: name, Pattern: acl.Literal}] || covering[acl.Binding{Name: acl.Wildcard, Pattern: acl.Literal}]
+		for i := 1; i <= len(name) && !covered; i++ {
+			covered = covering[acl.Binding{Name: name[:i], Pattern: acl.Prefixed}]
+		}
+		if !covered && name != protocol.SchemasTopic {
+			s.unselected.Add(operations.Reason{Topic: name, Reason: reason})
 		}
 	}
 }
@@ -123,7 +144,8 @@ func (l *link) concerns(b *acl.Binding, mirrored, local []string) bool {
 	case b.Permission == acl.Deny:
 		return true
 	case b.Resource == acl.Topic:
-		forFutureTopic := l.selects.topic(b.Name) && !covers(b, local)
+		forExcluded := b.Pattern == acl.Prefixed && l.selects.notTopics.mayMatchPrefix(b.Name)
+		forFutureTopic := l.selects.topic(b.Name) && !covers(b, local) && !forExcluded
 		return covers(b, mirrored) || forFutureTopic
 	case b.Resource == acl.Group:
 		return b.Pattern == acl.Prefixed || b.Name == "*" || l.selects.group(b.Name)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
@@ -30,9 +31,11 @@ type cursor struct {
 	last recordbatch.Batch
 	// unverified means that the cursor has continued without proof since its last report.
 	unverified bool
-	// late means that it has met a compaction after safeUntilMs since then. It passes one only while the metadata says so too
-	// (lateStored), so that no crash loses the doubt.
-	late, lateStored bool
+	// late means that it has met a compaction after safeUntilMs since then.
+	late bool
+	// stored is the history in the metadata. The cursor passes a late compaction, or skips in a first copy, only when that says so
+	// too. Otherwise a crash or an election would leave the omission unnamed.
+	stored metadata.MirrorHistory
 	// rebuilds means that the source has sent the mirror's last record in a batch with other boundaries.
 	rebuilds bool
 	// wasShort means that the source has ended before the mirror since the last comparison, so only a certain match counts.
@@ -82,7 +85,9 @@ func (c *cursor) seek(first int64) (err error) {
 		c.wasShort = true
 		return stopf("the source ends at offset %d and the mirror at %d, so it has lost records or was created again"+copyAgain, c.end, own)
 	case c.start > own && c.firstCopy && c.log.CheckTrim() == nil: // a link that was created now would begin there too
-		c.overtakenAt = c.start
+		if c.overtakenAt = c.start; c.stored.OvertakenAt == 0 && !c.skipDeleted {
+			return errOvertaken
+		}
 	case c.start > own && !c.skipDeleted:
 		return stopf("the source has deleted offsets %d to %d before they were copied"+skipAdvice, own, c.start-1)
 	case c.start < own && !planted.Is(planted.MirrorTrustsSource):
@@ -230,10 +235,12 @@ func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
 	return nil
 }
 
+const needsUpgrade = ", for which all nodes must be upgraded"
+
 var (
-	errGap  = errors.New("a topic that is not compacted has a gap")
-	errLate = errors.New("its first copy has outlasted delete.retention.ms: it waits to be marked as unverified, " +
-		"for which all nodes must be upgraded")
+	errGap       = errors.New("a topic that is not compacted has a gap")
+	errLate      = errors.New("its first copy has outlasted delete.retention.ms: it waits to be marked as unverified" + needsUpgrade)
+	errOvertaken = errors.New("the source's retention has overtaken its first copy: it waits for that to be noted" + needsUpgrade)
 )
 
 // doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was compacted once, or the source is
@@ -250,7 +257,7 @@ func (c *cursor) admitCompaction(offset, nowMs int64) error {
 	}
 	// A tombstone goes in a later compaction than the records that it deletes, and that rarely begins without new records.
 	if c.end == c.firstEnd {
-		if c.late = true; !c.lateStored {
+		if c.late = true; !c.stored.MayReviveKeys() {
 			return errLate
 		}
 		return nil

@@ -16,7 +16,10 @@ func TestCompactionAfterTombstonesMayHaveExpired(t *testing.T) {
 		{name: "late, as the metadata knows", end: 100, nowMs: 1001, stored: true, late: true},
 		{name: "late, from a source that has got records", end: 101, nowMs: 1001, stored: true, stops: true},
 	} {
-		at := cursor{firstEnd: 100, end: c.end, safeUntilMs: 1000, lateStored: c.stored}
+		at := cursor{firstEnd: 100, end: c.end, safeUntilMs: 1000}
+		if c.stored {
+			at.stored.Late = 1
+		}
 		if err := at.admitCompaction(5, c.nowMs); isStop(err) != c.stops || errors.Is(err, errLate) != c.waits || at.late != c.late {
 			t.Errorf("%s: %v, late: %t", c.name, err, at.late)
 		}

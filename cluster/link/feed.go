@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/protocol/operations"
 )
@@ -60,7 +59,6 @@ func (e *feed) receive(g *replica.AppendGroup, data *kmsg.FetchResponseTopicPart
 // report tells the partition about the response to a request from the time sentMs.
 func (e *feed) report(sentMs int64) {
 	p := e.p
-	p.history = p.history.Merge(metadata.MirrorHistory{FirstEnd: e.firstEnd, OvertakenAt: e.overtakenAt})
 	if e.unverified && e.last == nil {
 		p.history.Doubts, e.unverified = p.history.Doubts+1, false
 	}

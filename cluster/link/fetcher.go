@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
 	"kserver/internal/clock"
@@ -158,7 +159,7 @@ func (f *fetcher) findFirsts(t *serial.Task, arrived []*feed) map[*feed]int64 {
 
 func (f *fetcher) seek(t *serial.Task, e *feed, first int64) error {
 	e.skipDeleted, e.wasShort = f.l.selects.skips(e.route.Topic), e.p.wasShort
-	e.firstCopy, e.firstEnd = e.p.history.CaughtUp == 0, e.p.history.FirstEnd
+	e.firstCopy, e.firstEnd, e.stored = e.p.history.CaughtUp == 0, e.p.history.FirstEnd, e.p.stored
 	err := serial.Await(t, func(done func(error)) {
 		f.l.m.disk(f.dir).Post(func() {
 			err := e.seek(first)
@@ -166,6 +167,7 @@ func (f *fetcher) seek(t *serial.Task, e *feed, first int64) error {
 			done(err)
 		})
 	})
+	e.p.history = e.p.history.Merge(metadata.MirrorHistory{FirstEnd: e.firstEnd, OvertakenAt: e.overtakenAt})
 	if e.p.wasShort = e.wasShort; f.follower {
 		e.skipDeleted = false // it may be silent because it lags
 	} else {
@@ -291,7 +293,7 @@ func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
 		f.feeds = slices.Concat(f.feeds[served:], f.feeds[:served])
 	}
 	for _, e := range f.feeds {
-		e.compacted, e.lateStored = e.compacted || e.p.of.compacted, e.p.lateStored
+		e.compacted, e.stored = e.compacted || e.p.of.compacted, e.p.stored
 		e.safeUntilMs = e.p.safeUntilMs(min(e.p.of.tombstoneLife, e.tombstoneLife), nowMs)
 		if f.session.full() || e.requested != e.offset() {
 			e.requested = e.offset()

@@ -76,6 +76,9 @@ func (l *link) missingRecords(v *view) (o omissions) {
 		if m.StartMs != 0 {
 			o.unselected.Add(operations.Reason{Topic: m.Name, Reason: "its records before --start-time"})
 		}
+		if m.State == operations.MirrorPromoted && l.State != operations.LinkEnded {
+			o.unselected.Add(operations.Reason{Topic: m.Name, Reason: "any offsets that groups have committed at the source since its promotion"})
+		}
 		if l.mirrorStatus(v, m).Unverified > 0 {
 			o.notice(m.Name, "", "it may lack records: it is unverified until kserver link verify finds it equal")
 		}

@@ -46,8 +46,8 @@ type partition struct {
 	storedEnd          int64 // from metadata.MetadataImage.MirrorEnds, until the loaded log has been compared with it
 	openTxns           int
 	wasShort           bool // as in cursor
-	lateStored         bool // as in cursor
-	history            metadata.MirrorHistory
+	// history is what this leader knows, and stored what the metadata has.
+	history, stored metadata.MirrorHistory
 
 	settled    operations.MirrorState // the last state in which replica.Mirror.Settled held
 	inspecting bool
@@ -158,11 +158,11 @@ func (l *link) inspect(p *partition) {
 		return
 	}
 	p.inspecting = true
-	reset := l.m.checkUpgraded() != nil
+	failover, reset := p.of.Failover, l.m.checkUpgraded() != nil
 	l.m.disk(p.log.Log().Dir()).Post(func() {
 		err := p.log.Open()
 		if err == nil && state == operations.MirrorSealing {
-			err = p.log.Seal(reset)
+			err = p.log.Seal(failover, reset)
 		}
 		settled := err == nil && p.log.Settled(state)
 		openTxns := len(p.log.Log().OpenTxns())

@@ -37,6 +37,14 @@ func (p patterns) match(name string) bool {
 	return slices.ContainsFunc(p, func(re *regexp.Regexp) bool { return slices.Equal(re.FindStringIndex(name), []int{0, len(name)}) })
 }
 
+// mayMatchPrefix reports whether a pattern may match a name that begins with prefix.
+func (p patterns) mayMatchPrefix(prefix string) bool {
+	return slices.ContainsFunc(p, func(re *regexp.Regexp) bool {
+		literal, complete := re.LiteralPrefix()
+		return strings.HasPrefix(literal, prefix) || (!complete && strings.HasPrefix(prefix, literal))
+	})
+}
+
 // without returns the patterns that do not match a name.
 func (p patterns) without(name string) patterns {
 	return slices.DeleteFunc(slices.Clone(p), func(re *regexp.Regexp) bool { return patterns{re}.match(name) })

@@ -90,6 +90,8 @@ func (l *link) survey(c *catalog) (s survey) {
 			m = image.Mirror(local)
 		}
 		switch _, err := c.topic(name, m.SourceID); {
+		case m.Link == l.ID && m.State != operations.Mirroring && errors.Is(err, errRecreated):
+			s.notice(name, "", "the source has created it again since its promotion")
 		case m.Link == l.ID:
 			if m.State == operations.Mirroring && err == nil { // its leaders report the error
 				s.mirrored = append(s.mirrored, name)

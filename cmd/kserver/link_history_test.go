@@ -21,12 +21,30 @@ func TestLinkFollowsRetentionInItsFirstCopy(t *testing.T) {
 	u.ageHeartbeat()
 	startAll(node)
 	u.awaitMirrored(10)
+	node.kill() // what has skipped must have been noted
+	u.ageHeartbeat()
+	startAll(node)
+	u.awaitMirrored(10)
 	u.contains(exitOK, "link status prod", "the source's retention overtook the first copy in 1 partition")
 
 	s.change(func() { s.start = s.add(20, "c").BaseOffset() })
 	u.awaitOutput("has deleted offsets 10 to 19", words("link status prod")...)
 	u.run(exitOK, words("link failover prod")...)
 	u.prints("b\n", words("consume orders -e")...)
+}
+
+// kafka-go reads such a log again and again. On Kafka, records follow every batch that compaction has emptied.
+func TestFailoverEndsInNoEmptyBatch(t *testing.T) {
+	t.Parallel()
+	s, u := linkOddSource(t, "compact")
+	s.change(func() {
+		emptied := s.add(1, "b").Empty()
+		s.batches[1], s.end = emptied, 3
+	})
+	u.awaitOutput("lag in records      1", words("link status prod")...)
+	u.contains(exitOK, "link failover prod", "orders 0 2 1 0")
+	u.run(exitOK, words("produce orders -k k -v c")...)
+	u.prints("0\ta\n3\tc\n", words("consume orders -e --columns offset,value")...)
 }
 
 func TestUnverifiedLastsUntilAComparison(t *testing.T) {

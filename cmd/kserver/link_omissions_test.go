@@ -86,6 +86,35 @@ func TestLinkNamesARehearsedTopic(t *testing.T) {
 	u.run(exitOK, words("link promote prod")...)
 }
 
+func TestLinkNamesWhatFollowsAnEarlyPromotion(t *testing.T) {
+	t.Parallel()
+	source, address, _ := linkSource(t)
+	u := linkTarget(t)
+	u.run(exitOK, words("link create prod --topics .* --source "+address)...)
+	u.awaitMirrored(6)
+	u.run(exitOK, words("link failover prod --topics orders")...)
+	source.run(exitOK, words("topic delete orders")...)
+	source.run(exitOK, words("topic create orders")...)
+	texts := []string{"topic orders: the source has created it again", "topic orders: any offsets that groups have committed"}
+	u.contains(exitOK, "link promote prod --dry-run", texts...)
+	u.awaitOutput(texts[0], words("link status prod")...)
+	u.contains(exitOK, "link status prod", texts...)
+}
+
+func TestLinkFromASourceWithFewACLs(t *testing.T) {
+	t.Parallel()
+	source, u := imitate(t, listing("allow User:app read prefixed topic e-pii", "allow User:shop read prefixed topic e-or")), authorizingTarget(t)
+	for _, topic := range words("e-open e-orders") {
+		source.real.run(exitOK, "topic", "create", topic)
+	}
+	said, _ := u.run(exitOK, words("link create prod --acls --topics e-.* --exclude-topics e-pii-.* --source "+source.leader.String())...)
+	if !strings.Contains(said, "topic e-open: it has no ACL") || strings.Contains(said, "topic e-orders: it has no ACL") ||
+		!strings.Contains(said, "topic e-pii: PREFIXED ACLs") {
+		t.Error(said)
+	}
+	u.prints("[]\n", words("acl list --user app -o json")...)
+}
+
 func TestLinkNamesAGroupThatWouldSkip(t *testing.T) {
 	t.Parallel()
 	source, address, _ := linkSource(t)
