@@ -11,9 +11,10 @@
 // # Rules
 //
 //  1. A mirror is only appended to. It follows the source's log start offset, and has no retention of its own.
-//  2. After every interruption, the leader fetches its last batch again and compares it. A difference stops the partition for good.
-//  3. A partition does not pass offsets that the source has deleted or does not send, unless the operator allows that.
-//     Until it has caught up once, it follows the source's start.
+//  2. After every interruption, the leader fetches its last batch again and compares it, or else its records. A difference stops
+//     the partition for good.
+//  3. A partition does not pass offsets that the source has deleted, or does not send at its end, unless the operator allows that.
+//     Until it has caught up once, it follows the source's start. Only the source's leader can prove a loss or a deletion.
 //  4. A tombstone or marker lives for delete.retention.ms. A partition that has been behind for longer stops for good at the
 //     first trace of compaction, because it may have missed one. If the source has had no record since the first copy began, the
 //     partition is only unverified, which prevents a planned promotion until a comparison finds it equal.
@@ -23,8 +24,10 @@
 //     which a source gives whole or not at all.
 //  7. What the source has is current here, or is named as an omission. A status, a trial and a promotion find omissions with the
 //     same functions, and a failover repeats those of the status.
+//  8. A schema id never gets a second meaning: the source's schemas are mirrored or named, and new ids avoid the source's.
 //
-// cursor.go has rules 1 to 4, groups.go rule 5, topics.go and acls.go rule 6, and omissions.go rule 7.
+// cursor.go and followers.go have rules 1 to 4, groups.go rule 5, topics.go and acls.go rule 6, omissions.go rule 7, and
+// schemas.go rule 8.
 //
 // # Promotion
 //
