@@ -65,5 +65,9 @@ func (m Topics) Mirroring(name string) group.Mirroring {
 	if mirror.FirstEpoch > 0 { // it was created as a mirror, so no offset is older, whatever the clocks say
 		mirror.SinceMs = 0
 	}
-	return group.Mirroring{SinceMs: mirror.SinceMs, UntilMs: mirror.StoppedMs}
+	result := group.Mirroring{SinceMs: mirror.SinceMs, UntilMs: mirror.StoppedMs}
+	for _, cut := range image.Cuts(t) {
+		result.Cuts = append(result.Cuts, cut.Offset)
+	}
+	return result
 }

@@ -48,6 +48,9 @@ func (s *shard) expireGroup(ev *coordinator.Event, id string, g group) error {
 		return err
 	}
 	s.metrics.OffsetsExpired.Add(int64(len(gone)))
+	if err := s.storeCuts(ev, id); err != nil {
+		return err
+	}
 	if g.expires() && !s.hasOffsets(id) {
 		return s.deleteGroup(ev, id, g)
 	}

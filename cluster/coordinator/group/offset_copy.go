@@ -17,9 +17,13 @@ import (
 // copiedEpoch marks the record of a copied offset, in place of a leader epoch. Clients get -1.
 const copiedEpoch = -2
 
-// Mirroring is the time during which a link copies a topic, in Unix milliseconds. UntilMs is math.MaxInt64 while it does.
-// Both are 0 for other topics.
-type Mirroring struct{ SinceMs, UntilMs int64 }
+// Mirroring describes a topic that a link copies or has copied. It is zero for other topics.
+type Mirroring struct {
+	// SinceMs and UntilMs bound the time of copying, in Unix milliseconds. UntilMs is math.MaxInt64 while it lasts.
+	SinceMs, UntilMs int64
+	// Cuts holds the offset at which copying has ended in each partition, once that is known.
+	Cuts []int64
+}
 
 // Copy holds the offsets of a group at the source.
 type Copy struct {
@@ -92,7 +96,7 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 			result.Code = protocol.PolicyViolation
 		case !from.ValidateOnly:
 			records = append(records, offsetRecord(from.Group, o.Topic, o.Partition, &committedOffset{
-				offset: o.Offset, leaderEpoch: copiedEpoch, metadata: string(o.Metadata),
+				offset: o.Offset, copied: true, metadata: string(o.Metadata),
 				commitMs: from.ReadMs, expireMs: noTimestamp, topicID: topic.ID,
 			}))
 		}
@@ -103,6 +107,21 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 		}
 	}
 	return result
+}
+
+// storeCopies writes copies of a group. It leaves out the partitions with an offset in an open transaction, because
+// the later record would win over that offset.
+func (s *shard) storeCopies(ev *coordinator.Event, id string, copies map[offsetKey]*committedOffset) error {
+	if len(copies) == 0 {
+		return nil
+	}
+	var records []coordinator.Record
+	for _, k := range slices.SortedFunc(maps.Keys(copies), compareOffsetKeys) {
+		if !s.pending.hasOffset(id, k.topic, k.partition) {
+			records = append(records, offsetRecord(id, k.topic, k.partition, copies[k]))
+		}
+	}
+	return ev.WriteInParts(records)
 }
 
 // Reading names a group and a topic in which it has offsets.

@@ -28,11 +28,12 @@ func (c *Coordinator) ExportOffsets(topic TopicInfo, f func(partition int32, off
 
 // offsetsIn returns the committed offsets in a topic, by group and partition.
 func (s *shard) offsetsIn(topic TopicInfo) (found []TopicOffset) {
+	cut := s.cutter(topic.Name)
 	for _, group := range slices.Sorted(maps.Keys(s.offsets)) {
 		keys := appendOffsetsOf(nil, s.offsets[group], topic)
 		slices.SortFunc(keys, compareOffsetKeys)
 		for _, k := range keys {
-			o := s.offsets[group].get(k.topic, k.partition)
+			o := cut.apply(k.partition, s.offsets[group].get(k.topic, k.partition))
 			found = append(found, TopicOffset{group, k.partition, o.offset, []byte(o.metadata)})
 		}
 	}

@@ -44,8 +44,9 @@ func (s *shard) fetchOffsets(group string, topics []fetchTopic, requireStable bo
 			TopicID:    t.id,
 			Partitions: make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, len(t.partitions)),
 		}
+		cut := s.cutter(t.name)
 		for _, p := range t.partitions {
-			o := committed.get(t.name, p)
+			o := cut.apply(p, committed.get(t.name, p))
 			if o != nil && o.isOfOther(t.id) {
 				o = nil
 			}

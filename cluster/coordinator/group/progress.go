@@ -44,8 +44,9 @@ func (c *Coordinator) EachOffset(id string, f func(Progress)) (found bool) {
 		for _, topic := range slices.Sorted(maps.Keys(s.offsets[id])) {
 			offsets, subscribed := s.offsets[id][topic], g.size() > 0 && g.subscribes(topic)
 			info, _ := s.cfg.Topics.TopicByName(topic)
+			cut := s.cutter(topic)
 			for p, left := int32(0), len(offsets); p < info.Partitions && left > 0; p++ {
-				o := offsets[p]
+				o := cut.apply(p, offsets[p])
 				if o == nil {
 					continue
 				}

@@ -58,6 +58,9 @@ func offsetRecord(group, topic string, partition int32, o *committedOffset) coor
 		CommitTimestamp: o.commitMs,
 		TopicID:         o.topicID,
 	}
+	if o.copied {
+		value.LeaderEpoch = copiedEpoch
+	}
 	if o.expireMs != noTimestamp {
 		value.Version = offsetValueExpiring
 		value.ExpireTimestamp = o.expireMs
