@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"kserver/cluster/coordinator/group"
 	"kserver/internal/planted"
@@ -19,6 +20,8 @@ const groupsAtOnce = 128
 // snapshot holds the offsets of the source's groups in some mirrors, and the ends that those mirrors' sources had afterwards.
 type snapshot struct {
 	omissions
+	// read is when the reading began, for durations. readMs is the same for other nodes; see group.Copy.
+	read    time.Time
 	readMs  int64
 	mirrors map[string]*mirror
 	groups  []*sourceGroup // only those with offsets
@@ -28,7 +31,8 @@ type snapshot struct {
 }
 
 func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *snapshot, err error) {
-	s := &snapshot{readMs: l.m.now().UnixMilli(), mirrors: map[string]*mirror{}}
+	now := l.m.now()
+	s := &snapshot{read: now, readMs: l.m.cfg.Majority.Agreed(now).UnixMilli(), mirrors: map[string]*mirror{}}
 	for _, m := range mirrors {
 		s.mirrors[m.Name] = m
 	}
@@ -171,6 +175,8 @@ func (s *snapshot) note(name string, result group.Copied) {
 	switch {
 	case result.Code == protocol.PolicyViolation:
 		s.fault("", name, errors.New("copies may use only half of group.coordinator.max.bytes: raise it, or select fewer groups"))
+	case result.Code == protocol.UnstableOffsetCommit:
+		s.fault("", name, errors.New("its copy here seems to be newer: try again, and check the brokers' clocks if that lasts"))
 	case result.Code != protocol.None:
 		s.fault("", name, fmt.Errorf("its coordinator here responds with %s", result.Code))
 	case result.Ahead:

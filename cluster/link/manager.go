@@ -37,6 +37,7 @@ type Config struct {
 	Connect Connector
 
 	Clock    clock.Clock
+	Majority *clock.Majority
 	Executor func() serial.Executor
 	Random   io.Reader
 	Logger   *slog.Logger

@@ -73,7 +73,7 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 			resp.Progress = append(resp.Progress, p.progress(nowMs))
 		}
 		if m.coordinates() {
-			resp.Sync = l.sync.report(nowMs, l.State == operations.LinkPaused)
+			resp.Sync = l.sync.report(l.m.now(), l.State == operations.LinkPaused)
 		}
 	}
 	return resp, nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"kserver/cluster/coordinator/group"
 	"kserver/protocol/operations"
@@ -35,7 +36,7 @@ func TestGroupsLeaveRoomForTopics(t *testing.T) {
 }
 
 func TestNewCoordinatorReportsUnknownOmissions(t *testing.T) {
-	if got := new(syncState).report(0, false).NotCopied; !slices.Contains(got.Items, unknownOmissions) {
+	if got := new(syncState).report(time.Time{}, false).NotCopied; !slices.Contains(got.Items, unknownOmissions) {
 		t.Error(got)
 	}
 }

@@ -163,7 +163,7 @@ func (p *promotion) checkPartition(own progress, key operations.Partition, befor
 		return fmt.Errorf("%w: try again", cmp.Or(err, firstErr))
 	case first != end || own.End > end:
 		return stopf("the source still gets records: stop its producers")
-	case own.ContactMs < 0 || own.ContactMs > p.l.m.now().UnixMilli()-before.readMs:
+	case own.ContactMs < 0 || own.ContactMs > p.l.m.now().Sub(before.read).Milliseconds():
 		return stopf("the mirror's leader has not heard from the source lately: try again")
 	case own.End < end:
 		return stopf("the mirror lags by %d records: let it catch up", end-own.End)

@@ -89,7 +89,7 @@ func (l *link) storePending(t *serial.Task, s *snapshot) {
 			return
 		}
 	}
-	if l.m.now().UnixMilli() > inMs(s.readMs, overdue) {
+	if l.m.now().Sub(s.read) > overdue {
 		l.sync.groupsErr = errors.New("they wait for the mirrors to catch up")
 	}
 }
@@ -120,7 +120,7 @@ func (l *link) watchPromoted(t *serial.Task) {
 	l.sync.grown = grown
 }
 
-func (s *syncState) report(nowMs int64, paused bool) *syncReport {
+func (s *syncState) report(now time.Time, paused bool) *syncReport {
 	stored := cmp.Or(s.stored, &snapshot{})
 	found := merge(s.topics.omissions, stored.omissions)
 	switch {
@@ -131,7 +131,7 @@ func (s *syncState) report(nowMs int64, paused bool) *syncReport {
 	}
 	r := &syncReport{NotCopied: found.list(), Groups: len(stored.groups), OffsetsMs: operations.Unknown, Grown: s.grown}
 	if s.stored != nil {
-		r.OffsetsMs = max(0, nowMs-stored.readMs)
+		r.OffsetsMs = max(0, now.Sub(stored.read).Milliseconds())
 	}
 	if s.topicsErr != nil {
 		r.Problems = append(r.Problems, sentence(s.topicsErr))

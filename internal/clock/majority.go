@@ -47,6 +47,18 @@ func (m *Majority) Latest(now time.Time) time.Time {
 	return now
 }
 
+// Agreed returns the time to use for the local time now, if it is compared with the times of other nodes. Without a reading,
+// that is now.
+func (m *Majority) Agreed(now time.Time) time.Time {
+	if m == nil || m.reading.Load() == nil {
+		return now
+	}
+	if t := m.at(now); t.Sub(now).Abs() > MaxSkew {
+		return t
+	}
+	return now
+}
+
 func (m *Majority) at(now time.Time) time.Time {
 	if m == nil {
 		return now

@@ -2,12 +2,14 @@ package controller
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/control/elect"
 	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
+	"kserver/internal/clock"
 	"kserver/protocol"
 )
 
@@ -98,6 +100,15 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 		return
 	}
 	done(resp)
+}
+
+// agreedMs returns the time to store for other nodes; see clock.Majority.Agreed.
+func (c *Controller) agreedMs() int64 {
+	now, majority := c.cfg.Clock.Now(), new(clock.Majority)
+	if ms := c.majorityMs(); ms != 0 {
+		majority.Set(clock.Reading{Time: time.UnixMilli(ms), Received: now})
+	}
+	return majority.Agreed(now).UnixMilli()
 }
 
 // majorityMs returns the time that most clocks have reached, or 0. Other voters need not be awaited: they have sent their times

@@ -113,7 +113,7 @@ func followInPart(
 func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *metadata.Link, want *metadata.MirrorTopic) (
 	records []metadata.Record, _ *protocol.Error,
 ) {
-	now := c.cfg.Clock.Now().UnixMilli()
+	now := c.agreedMs()
 	fresh := metadata.Mirror{Link: l.ID, SourceCluster: l.SourceCluster, SourceID: want.SourceID, State: operations.Mirroring, SinceMs: now}
 	t, exists := image.Topic(want.Name)
 	switch {
@@ -212,7 +212,7 @@ func (c *Controller) planMirrorSteps(image *metadata.MetadataImage, l *metadata.
 		}
 		switch m.State = s.To; s.To {
 		case operations.MirrorStopping:
-			m.Failover, m.StoppedMs = s.Failover, c.cfg.Clock.Now().UnixMilli()
+			m.Failover, m.StoppedMs = s.Failover, c.agreedMs()
 		case operations.MirrorSealing:
 			if len(s.Cuts) != len(t.Partitions) {
 				return nil, errLinkChanged

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kserver/cluster/coordinator"
+	"kserver/internal/clock"
 	"kserver/internal/planted"
 	"kserver/protocol"
 )
@@ -16,6 +17,9 @@ import (
 
 // copiedEpoch marks the record of a copied offset, in place of a leader epoch. Clients get -1.
 const copiedEpoch = -2
+
+// maxAhead is how far the agreed times of two nodes can differ. A copy from further in the future was read under a wrong clock.
+const maxAhead = 2 * clock.MaxSkew
 
 // Mirroring describes a topic that a link copies or has copied. It is zero for other topics.
 type Mirroring struct {
@@ -29,7 +33,7 @@ type Mirroring struct {
 type Copy struct {
 	Group   string         `json:"group"`
 	Offsets []CopiedOffset `json:"offsets"`
-	// ReadMs is when they were read. A copy never replaces a later one.
+	// ReadMs is when they were read, by clock.Majority.Agreed. A copy never replaces a later one.
 	ReadMs       int64 `json:"read_ms"`
 	ValidateOnly bool  `json:"validate_only,omitempty"`
 }
@@ -70,7 +74,12 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 	if _, share := g.(*shareGroup); share {
 		return Copied{Code: protocol.InconsistentGroupProtocol}
 	}
-	var records []coordinator.Record
+	nowMs := s.cfg.Majority.Agreed(ev.Now()).UnixMilli()
+	latestMs := nowMs + maxAhead.Milliseconds()
+	if from.ReadMs > latestMs { // it may be older than any stored copy
+		return Copied{Code: protocol.UnstableOffsetCommit}
+	}
+	changed := map[offsetKey]*committedOffset{}
 	var topic TopicInfo
 	var mirroring Mirroring
 	for _, o := range from.Offsets {
@@ -81,6 +90,13 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 		old := s.offsets[from.Group].get(o.Topic, o.Partition)
 		if old != nil && (old.isOfOther(topic.ID) || !old.copied && old.commitMs < mirroring.SinceMs) {
 			old = nil
+		}
+		key := offsetKey{o.Topic, o.Partition}
+		if old != nil && old.copied && old.commitMs > latestMs {
+			// All that is known of its time is that it has passed, so only a later read may replace it.
+			corrected := *old
+			corrected.commitMs = nowMs
+			old, changed[key] = &corrected, &corrected
 		}
 		read := g != nil && !g.isEmpty() && g.subscribes(o.Topic) || s.pending.hasOffset(from.Group, o.Topic, o.Partition)
 		switch {
@@ -94,15 +110,15 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 			result.Code = protocol.UnstableOffsetCommit
 		case old == nil && s.metrics.Bytes.Load() >= s.cfg.MaxBytes/2: // the source's groups must not crowd out local ones
 			result.Code = protocol.PolicyViolation
-		case !from.ValidateOnly:
-			records = append(records, offsetRecord(from.Group, o.Topic, o.Partition, &committedOffset{
+		default:
+			changed[key] = &committedOffset{
 				offset: o.Offset, copied: true, metadata: string(o.Metadata),
 				commitMs: from.ReadMs, expireMs: noTimestamp, topicID: topic.ID,
-			}))
+			}
 		}
 	}
-	if len(records) > 0 {
-		if err := ev.WriteInParts(records); err != nil {
+	if !from.ValidateOnly {
+		if err := s.storeCopies(ev, from.Group, changed); err != nil {
 			result.Code = coordinator.AppendError(err)
 		}
 	}
