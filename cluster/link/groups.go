@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kserver/cluster/coordinator/group"
-	"kserver/internal/planted"
 	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -28,11 +27,23 @@ type snapshot struct {
 	ends    offsets
 	// hidden means that errHiddenGroups is among the faults.
 	hidden bool
+	// down holds the brokers of the source that have not responded. They are among the faults.
+	down map[int32]error
 }
 
-func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *snapshot, err error) {
+// takeSnapshot is readGroups for a trial or a promotion, which need all brokers of the source.
+func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (*snapshot, error) {
+	s, err := l.readGroups(t, mirrors, stable)
+	if err == nil && len(s.down) > 0 {
+		return nil, s.down[slices.Min(slices.Collect(maps.Keys(s.down)))]
+	}
+	return s, err
+}
+
+// readGroups takes a snapshot of the groups whose coordinators respond.
+func (l *link) readGroups(t *serial.Task, mirrors []*mirror, stable bool) (_ *snapshot, err error) {
 	now := l.m.now()
-	s := &snapshot{read: now, readMs: l.m.cfg.Majority.Agreed(now).UnixMilli(), mirrors: map[string]*mirror{}}
+	s := &snapshot{read: now, readMs: l.m.cfg.Majority.Agreed(now).UnixMilli(), mirrors: map[string]*mirror{}, down: map[int32]error{}}
 	for _, m := range mirrors {
 		s.mirrors[m.Name] = m
 	}
@@ -41,7 +52,7 @@ func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *
 	} else if s.hidden {
 		s.fault("", "", errHiddenGroups)
 	}
-	listed, err := l.source.groups(t, l.selects, &s.omissions)
+	listed, err := l.source.groups(t, l.selects, &s.omissions, s.down)
 	if err != nil {
 		return nil, err
 	}
@@ -50,17 +61,28 @@ func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *
 	}
 	total := 0
 	err = serial.Each(t, groupsAtOnce, listed, func(t *serial.Task, g *sourceGroup) error {
-		if g.share {
+		if g.share || s.down[g.broker] != nil {
 			return nil
 		}
 		bytes, err := l.source.readOffsets(t, g, s.mirrors, stable)
+		if err != nil {
+			s.down[g.broker] = err
+		}
 		if total += bytes; total > maxGroupBytes {
 			return errManyGroups
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return nil, err
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.down)) {
+		s.fault("", "", unknownGroups(id, s.down[id]))
+	}
+	for _, g := range listed {
+		if err := s.down[g.broker]; err != nil {
+			g.offsets, g.fault = nil, err
+		}
 	}
 	for _, g := range distinct(listed) {
 		switch {
@@ -83,22 +105,6 @@ func (l *link) stillIn(s *snapshot) []*mirror {
 	return slices.DeleteFunc(l.mirrorsIn(operations.Mirroring), func(m *mirror) bool {
 		return s.mirrors[m.Name] == nil || s.mirrors[m.Name].ID != m.ID
 	})
-}
-
-// reaches reports whether the mirrors have the records of a snapshot. It does not wait for stopped partitions, which
-// would hold back all groups for good. An error means that this snapshot cannot tell.
-func (l *link) reaches(v *view, s *snapshot) (bool, error) {
-	if len(s.groups) == 0 || planted.Is(planted.MirrorOffsetsEarly) {
-		return true, nil
-	}
-	for _, m := range l.stillIn(s) {
-		for i := range m.Partitions {
-			if end, err := s.ends.get(m.partition(i)); !v.of(m, i).Stopped && (err != nil || v.of(m, i).End < end) {
-				return false, err
-			}
-		}
-	}
-	return true, nil
 }
 
 // copyOffsets passes the offsets of a snapshot to the local group coordinators, and adds to it the groups that differ here.
@@ -127,19 +133,24 @@ func (l *link) copyOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bo
 			s.conflict(g.name, "it has not read the records before --start-time: let it, or leave it out with --exclude-groups")
 		}
 		broker := topic.Partitions[protocol.CoordinatorPartition(g.name, int32(len(topic.Partitions)))].Leader
-		for _, run := range chunks(v.within(mirrors, g.offsets), chunkBytes, offsetBytes) {
+		for _, run := range chunks(v.within(mirrors, s.ends, g.offsets), chunkBytes, offsetBytes) {
 			c := &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly}
 			byBroker[broker] = append(byBroker[broker], c)
 		}
 	}
 	return serial.Each(t, len(byBroker), slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
+		var err error // it concerns only the groups of this broker
 		for _, run := range chunks(byBroker[broker], chunkBytes, copyBytes) {
-			resp, err := l.m.askBroker(t, broker, &NodeRequest{Offsets: run})
-			if err != nil {
-				return err
+			var resp *NodeResponse
+			if err == nil {
+				resp, err = l.m.askBroker(t, broker, &NodeRequest{Offsets: run})
 			}
-			for i, result := range resp.Offsets {
-				s.note(run[i].Group, result)
+			for i, c := range run {
+				if err != nil {
+					s.fault("", c.Group, fmt.Errorf("its coordinator here is not available: %w", err))
+				} else {
+					s.note(c.Group, resp.Offsets[i])
+				}
 			}
 		}
 		return nil
@@ -154,18 +165,24 @@ func copyBytes(c *group.Copy) int {
 	return bytes
 }
 
-// within leaves out the offsets in stopped partitions. It moves one that is past the end or before a late
-// start, where a consumer would reset its position.
-func (v *view) within(mirrors map[string]*mirror, offsets []group.CopiedOffset) (kept []group.CopiedOffset) {
-	for _, o := range offsets {
-		if m := mirrors[o.Topic]; m != nil && int(o.Partition) < len(m.Partitions) {
-			if p := v.of(m, int(o.Partition)); !p.Stopped && p.End >= 0 {
-				if o.Offset = min(o.Offset, p.End); m.StartMs != 0 {
-					o.Offset = max(o.Offset, p.Start)
-				}
-				kept = append(kept, o)
-			}
+// within leaves out the offsets in stopped partitions, and those that a stalled partition has not reached. It moves one that is
+// past the source's end or before a late start, where a consumer would reset its position.
+func (v *view) within(mirrors map[string]*mirror, ends offsets, all []group.CopiedOffset) (kept []group.CopiedOffset) {
+	for _, o := range all {
+		m := mirrors[o.Topic]
+		if m == nil || int(o.Partition) >= len(m.Partitions) {
+			continue
 		}
+		p := v.of(m, int(o.Partition))
+		end, err := ends.get(m.partition(int(o.Partition)))
+		reached := p.End >= o.Offset || (err == nil && p.End >= end)
+		if p.Stopped || p.End < 0 || !reached {
+			continue
+		}
+		if o.Offset = min(o.Offset, p.End); m.StartMs != 0 {
+			o.Offset = max(o.Offset, p.Start)
+		}
+		kept = append(kept, o)
 	}
 	return kept
 }

@@ -105,6 +105,8 @@ type progress struct {
 	Final     bool                   `json:"final,omitempty"`
 	Settled   operations.MirrorState `json:"settled,omitempty"`
 	History   metadata.MirrorHistory `json:"history,omitzero"`
+	// Queued means that the partition lags only because it shares the fetches with others.
+	Queued bool `json:"queued,omitempty"`
 }
 
 var unknownLag = operations.MirrorLag{Records: operations.Unknown, Ms: operations.Unknown, ContactMs: operations.Unknown}
@@ -137,6 +139,8 @@ func (p *partition) progress(nowMs int64) progress {
 		r.Ms = 0
 	case r.Records == 0: // it may have grown since
 		r.Records = operations.Unknown
+	default:
+		r.Queued = inTouch && p.log.Log().LogEndOffset() == r.End
 	}
 	return r
 }

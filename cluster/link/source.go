@@ -41,6 +41,7 @@ type source struct {
 	brokers   map[int32]peer.Node
 	turn      int // rotates the broker that is asked for anything, because one may be cut off from its cluster
 	throttled map[channel]time.Time
+	silent    map[int32]*silence
 }
 
 // channel names a connection to a broker of the source.
@@ -52,6 +53,7 @@ type channel struct {
 func newSource(m *Manager, open func() (*Connection, error)) *source {
 	return &source{
 		m: m, open: open, renew: true, renewal: clock.Backoff{Min: time.Second, Max: 30 * time.Second}, throttled: map[channel]time.Time{},
+		silent: map[int32]*silence{},
 	}
 }
 
@@ -87,7 +89,7 @@ func (s *source) close() {
 // ask sends a request to a broker, in the newest version that both sides have.
 func ask[R kmsg.Response](t *serial.Task, s *source, on channel, req kmsg.Request) (R, error) {
 	req.SetVersion(req.MaxVersion())
-	resp, err := s.exchange(t, on, req, askTimeout, nil)
+	resp, err := s.query(t, on, req)
 	typed, _ := resp.(R)
 	return typed, err
 }

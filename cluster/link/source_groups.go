@@ -44,16 +44,21 @@ type sourceGroup struct {
 }
 
 // groups lists the selected groups, by name, and adds the others to o. A group occurs once for each broker that lists it.
-// It never asks for a coordinator, because that may create a topic.
-func (s *source) groups(t *serial.Task, selects selection, o *omissions) (groups []*sourceGroup, _ error) {
+// It never asks for a coordinator, because that may create a topic. It adds the brokers that do not respond to down.
+func (s *source) groups(t *serial.Task, selects selection, o *omissions, down map[int32]error) (groups []*sourceGroup, _ error) {
 	bytes, unmatched := 0, slices.Concat(selects.groups, selects.notGroups)
-	for _, id := range s.brokerIDs() {
+	ids := s.brokerIDs()
+	for _, id := range ids {
 		resp, err := ask[*kmsg.ListGroupsResponse](t, s, channel{id, groupsClass}, kmsg.NewPtrListGroupsRequest())
 		if err != nil {
-			return nil, err
+			// A minority may be cut off from its cluster, and give old offsets that nobody contradicts.
+			if down[id] = err; 2*len(down) > len(ids) {
+				return nil, err
+			}
+			continue
 		}
 		if err := refusal(resp.ErrorCode, "Describe on the groups"); err != nil {
-			o.fault("", "", fmt.Errorf("the groups of broker %d are unknown: %w", id, err))
+			o.fault("", "", unknownGroups(id, err))
 		}
 		for _, g := range resp.Groups {
 			if unmatched = unmatched.without(g.Group); !selects.group(g.Group) {
@@ -72,6 +77,10 @@ func (s *source) groups(t *serial.Task, selects selection, o *omissions) (groups
 	}
 	slices.SortStableFunc(groups, func(a, b *sourceGroup) int { return strings.Compare(a.name, b.name) })
 	return groups, nil
+}
+
+func unknownGroups(broker int32, err error) error {
+	return fmt.Errorf("the groups of broker %d are unknown: %w", broker, err)
 }
 
 // distinct keeps one entry for each of the sorted groups. A former coordinator may still list a group, and refuse its offsets.
@@ -97,7 +106,7 @@ func distinct(groups []*sourceGroup) (kept []*sourceGroup) {
 func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*mirror, stable bool) (bytes int, err error) {
 	const lastForOneGroup = 7
 	req := &kmsg.OffsetFetchRequest{Version: lastForOneGroup, Group: g.name, RequireStable: stable}
-	r, err := s.exchange(t, channel{g.broker, groupsClass}, req, askTimeout, nil)
+	r, err := s.query(t, channel{g.broker, groupsClass}, req)
 	if err != nil {
 		return 0, err
 	}
@@ -149,10 +158,13 @@ func (l *link) hidesGroups(t *serial.Task) (bool, error) {
 	if len(l.Settings.Groups) > 0 || !l.selects.group(anyGroup) {
 		return false, nil
 	}
+	err := errors.New("the brokers of the source are unknown")
 	ids := l.source.brokerIDs()
-	if len(ids) == 0 {
-		return false, errors.New("the brokers of the source are unknown")
+	for _, id := range ids[:min(len(ids), len(ids)/2+1)] { // a snapshot does without half of them at most
+		var described *kmsg.DescribeGroupsResponseGroup
+		if described, err = l.source.describeGroup(t, id, anyGroup); err == nil {
+			return protocol.ErrorCode(described.ErrorCode) == protocol.GroupAuthorizationFailed, nil
+		}
 	}
-	described, err := l.source.describeGroup(t, ids[0], anyGroup)
-	return err == nil && protocol.ErrorCode(described.ErrorCode) == protocol.GroupAuthorizationFailed, err
+	return false, err
 }

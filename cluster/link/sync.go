@@ -19,6 +19,9 @@ type syncState struct {
 	// pending waits for the mirrors, and stored is the last snapshot that was copied.
 	pending, stored *snapshot
 	groupsErr       error
+	stalls          stalls
+	// passed names the partitions that the stored offsets may be ahead of.
+	passed omissions
 	// grown counts, for each promoted topic, the offsets that the source has past the cut.
 	grown map[string]int64
 }
@@ -34,21 +37,25 @@ type syncReport struct {
 
 // keepSyncing is the coordinator's work that needs the source. A large source is asked for at most a fifth of the time.
 func (l *link) keepSyncing(t *serial.Task) {
-	var due time.Time
+	var last time.Time
+	var interval, tookBefore time.Duration
 	for revision := int64(0); ; t.Sleep(tick) {
 		began := l.m.now()
 		if !l.m.coordinates() {
-			l.sync, due = syncState{}, time.Time{}
+			l.sync, interval = syncState{}, 0
 			continue
 		}
-		if began.Before(due) && revision == l.Revision {
+		if began.Sub(last).Abs() < interval && revision == l.Revision {
 			continue
 		}
-		revision = l.Revision
+		last, revision = began, l.Revision
 		l.readSource(t)
-		if due = began.Add(refreshInterval); cmp.Or(l.sync.topicsErr, l.sync.groupsErr) == nil {
-			due = began.Add(min(max(refreshInterval, 5*l.m.now().Sub(began)), time.Minute))
+		took := l.m.now().Sub(began)
+		if interval = refreshInterval; cmp.Or(l.sync.topicsErr, l.sync.groupsErr) == nil {
+			// One slow read may have met a timeout, and says nothing about the size of the source.
+			interval = min(max(refreshInterval, 5*min(took, tookBefore)), time.Minute)
 		}
+		tookBefore = took
 		if s := l.sync.pending; s != nil {
 			l.storePending(t, s)
 		}
@@ -62,6 +69,7 @@ func (l *link) readSource(t *serial.Task) {
 	}
 	if l.State != operations.LinkActive {
 		s.topicsErr, s.groupsErr, s.pending, s.topics.aclsDiffer = nil, nil, nil, false
+		s.interrupt()
 		return
 	}
 	found, err := l.syncTopics(t, false)
@@ -69,29 +77,44 @@ func (l *link) readSource(t *serial.Task) {
 		s.topics, s.surveyed = found, true
 	}
 	if s.pending == nil {
-		s.pending, s.groupsErr = l.takeSnapshot(t, l.mirrorsIn(operations.Mirroring), false)
+		if s.pending, s.groupsErr = l.readGroups(t, l.mirrorsIn(operations.Mirroring), false); s.pending == nil {
+			s.interrupt()
+		}
 	}
 }
+
+// interrupt notes that the source cannot be read. That time does not count against any partition.
+func (s *syncState) interrupt() { s.stalls = nil }
 
 // storePending gives the mirrors a moment to reach a snapshot.
 func (l *link) storePending(t *serial.Task, s *snapshot) {
 	for wait := tick; wait < refreshInterval/2; wait *= 4 {
 		t.Sleep(wait)
 		v := l.gather(t)
-		reached, err := l.reaches(v, s)
-		if reached {
-			if err = l.copyOffsets(t, v, s, false); err == nil {
-				l.sync.stored = s
-			}
-		}
-		if reached || err != nil {
-			l.sync.pending, l.sync.groupsErr = nil, err
+		switch verdict := l.sync.stalls.judge(v, l.stillIn(s), s, l.m.now()); {
+		case verdict.retake != nil:
+			l.sync.pending, l.sync.groupsErr = nil, verdict.retake
+			return
+		case !verdict.wait:
+			l.sync.pending, l.sync.groupsErr = nil, l.store(t, v, s, verdict.passed)
 			return
 		}
 	}
 	if l.m.now().Sub(s.read) > overdue {
 		l.sync.groupsErr = errors.New("they wait for the mirrors to catch up")
 	}
+}
+
+// store copies the offsets of a snapshot. A failover may come at any moment, so it names the passed partitions first.
+func (l *link) store(t *serial.Task, v *view, s *snapshot, passed omissions) error {
+	if len(passed.faults) > 0 {
+		l.sync.passed = passed
+	}
+	if err := l.copyOffsets(t, v, s, false); err != nil {
+		return err
+	}
+	l.sync.stored, l.sync.passed = s, passed
+	return nil
 }
 
 // watchPromoted looks for producers that still write to the source. The source may be gone by now, which is no problem.
@@ -122,7 +145,7 @@ func (l *link) watchPromoted(t *serial.Task) {
 
 func (s *syncState) report(now time.Time, paused bool) *syncReport {
 	stored := cmp.Or(s.stored, &snapshot{})
-	found := merge(s.topics.omissions, stored.omissions)
+	found := merge(s.passed, merge(s.topics.omissions, stored.omissions))
 	switch {
 	case paused || !s.surveyed || s.topicsErr != nil:
 		found.conflicts = append(found.conflicts, unknownOmissions)
