@@ -29,6 +29,8 @@ type snapshot struct {
 	hidden bool
 	// down holds the brokers of the source that have not responded. They are among the faults.
 	down map[int32]error
+	// leftovers holds the copies that it lacks, by the broker that has them. copyOffsets sets it.
+	leftovers map[int32][]group.Reading
 }
 
 // takeSnapshot is readGroups for a trial or a promotion, which need all brokers of the source.
@@ -221,47 +223,4 @@ func (m *Manager) storeOffsets(t *serial.Task, copies []*group.Copy) (results []
 		results = append(results, byCopy[c])
 	}
 	return results
-}
-
-// noteLeftovers names the groups that have copied offsets in a topic, but none in a snapshot. They may have been deleted at the
-// source in order to start again, or have expired, or be hidden or excluded, so the operator must decide.
-func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
-	shown, brokers := map[group.Reading]bool{}, l.m.activeBrokers()
-	for _, g := range s.groups {
-		for _, o := range g.offsets {
-			shown[group.Reading{Group: g.name, Topic: o.Topic}] = true
-		}
-	}
-	return serial.Each(t, len(brokers), brokers, func(t *serial.Task, id int32) error {
-		resp, err := l.m.askBroker(t, id, &NodeRequest{Copies: slices.Sorted(maps.Keys(s.mirrors))})
-		for i := 0; err == nil && i < len(resp.Copies); i++ {
-			if r := resp.Copies[i]; !l.selects.group(r.Group) {
-				s.notice(r.Topic, r.Group, "it is no longer selected, so it keeps an older copy of its offsets: reset them before it moves")
-			} else if !shown[r] {
-				s.notice(r.Topic, r.Group,
-					"the source no longer shows its offsets, so it keeps an older copy: reset them here to start again")
-			}
-		}
-		return err
-	})
-}
-
-// copiedGroups is a broker's part of noteLeftovers.
-func (m *Manager) copiedGroups(t *serial.Task, topics []string) (all []group.Reading, _ error) {
-	topic, exists := m.image().Topic(protocol.ConsumerOffsetsTopic)
-	for i := 0; exists && i < len(topic.Partitions); i++ {
-		if topic.Partitions[i].Leader != m.cfg.NodeID {
-			continue
-		}
-		code := serial.Await(t, func(done func(protocol.ErrorCode)) {
-			m.cfg.Groups.Copies(int32(i), topics, func(groups []group.Reading, code protocol.ErrorCode) {
-				all = append(all, groups...)
-				done(code)
-			})
-		})
-		if code != protocol.None {
-			return nil, fmt.Errorf("a group coordinator of this cluster responds with %s", code)
-		}
-	}
-	return all, nil
 }

@@ -34,6 +34,8 @@ type NodeRequest struct {
 	Offsets []*group.Copy  `json:"offsets,omitzero"`
 	// Copies asks for the groups that have copied offsets in these sorted topics.
 	Copies []string `json:"copies,omitzero"`
+	// Absences names copies that the source lacks.
+	Absences []group.Absence `json:"absences,omitzero"`
 	// Ends names partitions of ordinary topics that the broker leads.
 	Ends []operations.Partition `json:"ends,omitzero"`
 }
@@ -65,6 +67,7 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 		groups, err := m.copiedGroups(t, req.Copies)
 		return &NodeResponse{Copies: groups}, err
 	}
+	m.storeAbsences(t, req.Absences)
 	resp := &NodeResponse{Offsets: m.storeOffsets(t, req.Offsets), Ends: m.localEnds(t, req.Ends)}
 	if l := m.find(req.Report); l != nil {
 		nowMs := m.now().UnixMilli()

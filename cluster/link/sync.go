@@ -22,6 +22,10 @@ type syncState struct {
 	stalls          stalls
 	// passed names the partitions that the stored offsets may be ahead of.
 	passed omissions
+	// heard is when the last snapshot was read, or zero after an interruption. uncounted is how long the source has been
+	// read since the last call of reportAbsences.
+	heard     time.Time
+	uncounted time.Duration
 	// grown counts, for each promoted topic, the offsets that the source has past the cut.
 	grown map[string]int64
 }
@@ -83,8 +87,8 @@ func (l *link) readSource(t *serial.Task) {
 	}
 }
 
-// interrupt notes that the source cannot be read. That time does not count against any partition.
-func (s *syncState) interrupt() { s.stalls = nil }
+// interrupt notes that the source cannot be read. That time does not count against any partition or copy.
+func (s *syncState) interrupt() { s.stalls, s.heard = nil, time.Time{} }
 
 // storePending gives the mirrors a moment to reach a snapshot.
 func (l *link) storePending(t *serial.Task, s *snapshot) {
@@ -113,7 +117,14 @@ func (l *link) store(t *serial.Task, v *view, s *snapshot, passed omissions) err
 	if err := l.copyOffsets(t, v, s, false); err != nil {
 		return err
 	}
-	l.sync.stored, l.sync.passed = s, passed
+	if !l.sync.heard.IsZero() {
+		l.sync.uncounted += max(0, s.read.Sub(l.sync.heard))
+	}
+	l.sync.stored, l.sync.passed, l.sync.heard = s, passed, s.read
+	if period := l.sync.uncounted; period >= l.m.cfg.Groups.AbsenceInterval() {
+		l.sync.uncounted = 0
+		l.reportAbsences(t, s, period)
+	}
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sync"
 
 	"kserver/cluster/coordinator"
 	"kserver/protocol"
@@ -76,11 +77,17 @@ func (s *shard) expiredOffsets(id string, g group, nowMs int64) []offsetKey {
 	var gone []offsetKey
 	retention := s.cfg.OffsetsRetention()
 	for topic, partitions := range s.offsets[id] {
-		mirroring := s.cfg.Mirroring(topic)
+		mirroring := sync.OnceValue(func() Mirroring { return s.cfg.Mirroring(topic) })
 		for p, o := range partitions {
-			base, unused := g.unusedSince(topic, o.commitMs)
-			if o.copied { // the group may be in use at the source
-				base = max(base, mirroring.UntilMs)
+			lastUsedMs := o.commitMs
+			if o.copied && o.absentMs > retention.Milliseconds() {
+				lastUsedMs = 0
+			} else if o.copied { // the group may be in use at the source
+				lastUsedMs = max(lastUsedMs, mirroring().UntilMs)
+			}
+			base, unused := g.unusedSince(topic, lastUsedMs)
+			if o.copied {
+				base = max(base, lastUsedMs)
 			}
 			if unused && o.expired(nowMs, base, retention) && !s.pending.hasOffset(id, topic, p) {
 				gone = append(gone, offsetKey{topic, p})

@@ -92,11 +92,12 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 			old = nil
 		}
 		key := offsetKey{o.Topic, o.Partition}
-		if old != nil && old.copied && old.commitMs > latestMs {
-			// All that is known of its time is that it has passed, so only a later read may replace it.
-			corrected := *old
-			corrected.commitMs = nowMs
-			old, changed[key] = &corrected, &corrected
+		if old != nil && old.copied && (old.absentMs > 0 || old.commitMs > latestMs) {
+			shown := *old
+			if shown.absentMs = 0; shown.commitMs > latestMs {
+				shown.commitMs = nowMs // all that is known of its time is that it has passed, so only a later read may replace it
+			}
+			old, changed[key] = &shown, &shown
 		}
 		read := g != nil && !g.isEmpty() && g.subscribes(o.Topic) || s.pending.hasOffset(from.Group, o.Topic, o.Partition)
 		switch {

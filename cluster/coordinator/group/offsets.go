@@ -23,6 +23,7 @@ type committedOffset struct {
 	expireMs    int64    // noTimestamp unless the commit set a retention time
 	topicID     [16]byte // zero if unknown, as in records from before Kafka 4.1
 	logOffset   int64    // offset of the commit's record
+	absentMs    int64    // of a copy: how long the source is known to have lacked it; see offset_absent.go
 }
 
 // expired reports whether the offset has expired: at its own expiry time if it has one, or else at
@@ -144,6 +145,9 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 	}
 	if o.copied = value.LeaderEpoch == copiedEpoch; value.Version >= 3 && !o.copied {
 		o.leaderEpoch = value.LeaderEpoch
+	}
+	if o.copied {
+		o.absentMs = absenceIn(&value)
 	}
 	if value.Version == offsetValueExpiring {
 		o.expireMs = value.ExpireTimestamp

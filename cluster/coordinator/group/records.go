@@ -61,12 +61,23 @@ func offsetRecord(group, topic string, partition int32, o *committedOffset) coor
 	if o.copied {
 		value.LeaderEpoch = copiedEpoch
 	}
+	if o.absentMs > 0 {
+		value.UnknownTags.Set(protocol.TagAbsence, binary.BigEndian.AppendUint64(nil, uint64(o.absentMs)))
+	}
 	if o.expireMs != noTimestamp {
 		value.Version = offsetValueExpiring
 		value.ExpireTimestamp = o.expireMs
 	}
 	rec.Value = value.AppendTo(nil)
 	return rec
+}
+
+// absenceIn returns committedOffset.absentMs.
+func absenceIn(value *kmsg.OffsetCommitValue) int64 {
+	if b, _ := protocol.Tag(&value.UnknownTags, protocol.TagAbsence); len(b) == 8 {
+		return int64(binary.BigEndian.Uint64(b))
+	}
+	return 0
 }
 
 // groupRecord builds the record of g's current state, with the member assignments that assign

@@ -1,0 +1,117 @@
+package link
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"kserver/cluster/coordinator/group"
+	"kserver/internal/serial"
+	"kserver/protocol"
+)
+
+// noteLeftovers names the groups that have copied offsets in a topic, but none in a snapshot. They may have been deleted at the
+// source in order to start again, or have expired, or be hidden or excluded.
+func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
+	shown, brokers := map[group.Reading]bool{}, l.m.activeBrokers()
+	for _, g := range s.groups {
+		for _, o := range g.offsets {
+			shown[group.Reading{Group: g.name, Topic: o.Topic}] = true
+		}
+	}
+	s.leftovers = map[int32][]group.Reading{}
+	return serial.Each(t, len(brokers), brokers, func(t *serial.Task, id int32) error {
+		resp, err := l.m.askBroker(t, id, &NodeRequest{Copies: slices.Sorted(maps.Keys(s.mirrors))})
+		for i := 0; err == nil && i < len(resp.Copies); i++ {
+			r := resp.Copies[i]
+			if !shown[r] {
+				s.leftovers[id] = append(s.leftovers[id], r)
+			}
+			if !l.selects.group(r.Group) {
+				s.notice(r.Topic, r.Group, "it is no longer selected, so it keeps an older copy of its offsets: reset them before it moves")
+			} else if !shown[r] {
+				s.notice(r.Topic, r.Group,
+					"the source no longer shows its offsets, so it keeps an older copy until that expires: reset them here to start again")
+			}
+		}
+		return err
+	})
+}
+
+// copiedGroups is a broker's part of noteLeftovers.
+func (m *Manager) copiedGroups(t *serial.Task, topics []string) (all []group.Reading, _ error) {
+	topic, exists := m.image().Topic(protocol.ConsumerOffsetsTopic)
+	for i := 0; exists && i < len(topic.Partitions); i++ {
+		if topic.Partitions[i].Leader != m.cfg.NodeID {
+			continue
+		}
+		code := serial.Await(t, func(done func(protocol.ErrorCode)) {
+			m.cfg.Groups.Copies(int32(i), topics, func(groups []group.Reading, code protocol.ErrorCode) {
+				all = append(all, groups...)
+				done(code)
+			})
+		})
+		if code != protocol.None {
+			return nil, fmt.Errorf("a group coordinator of this cluster responds with %s", code)
+		}
+	}
+	return all, nil
+}
+
+// reportAbsences tells the group coordinators which leftovers of a snapshot the source lacks, so that these expire in time.
+// period is how long the source has been read since the last call.
+func (l *link) reportAbsences(t *serial.Task, s *snapshot, period time.Duration) {
+	for _, id := range slices.Sorted(maps.Keys(s.leftovers)) {
+		var absences []group.Absence
+		for _, r := range l.confirmAbsent(t, s, s.leftovers[id]) {
+			absences = append(absences, group.Absence{Reading: r, ForMs: period.Milliseconds()})
+		}
+		for _, run := range chunks(absences, chunkBytes, func(a group.Absence) int { return entryBytes + len(a.Group) + len(a.Topic) }) {
+			if _, err := l.m.askBroker(t, id, &NodeRequest{Absences: run}); err != nil {
+				l.logger.Debug("cannot report the groups that the source lacks: will retry", "broker", id, "err", err)
+				break
+			}
+		}
+	}
+}
+
+// confirmAbsent returns the leftovers of which the group's coordinator at the source says that it has no offset. A list of groups
+// is no evidence: it silently lacks the groups that are hidden, are moving, or have no coordinator. A request for the offsets of
+// such a group fails on every broker.
+func (l *link) confirmAbsent(t *serial.Task, s *snapshot, leftovers []group.Reading) []group.Reading {
+	unanswered, shown := map[string]bool{}, map[group.Reading]bool{}
+	for _, r := range leftovers {
+		unanswered[r.Group] = true
+	}
+	for _, id := range l.source.brokerIDs() {
+		_ = serial.Each(t, groupsAtOnce, slices.Sorted(maps.Keys(unanswered)), func(t *serial.Task, name string) error {
+			g := &sourceGroup{name: name, broker: id}
+			_, err := l.source.readOffsets(t, g, s.mirrors, false)
+			if err == nil && g.fault == nil {
+				delete(unanswered, name)
+				for _, o := range g.offsets {
+					shown[group.Reading{Group: name, Topic: o.Topic}] = true
+				}
+			}
+			return err
+		})
+	}
+	// The offsets of a group silently lack the hidden topics, so a topic must be visible after they were read.
+	c, err := l.source.catalog(t, slices.Sorted(maps.Keys(s.mirrors)), false)
+	if err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(leftovers), func(r group.Reading) bool {
+		_, err := c.topic(r.Topic, s.mirrors[r.Topic].SourceID)
+		return err != nil || unanswered[r.Group] || shown[r]
+	})
+}
+
+// storeAbsences is a broker's part of reportAbsences. A failure only delays an expiry.
+func (m *Manager) storeAbsences(t *serial.Task, absences []group.Absence) {
+	_ = serial.Each(t, groupsAtOnce, absences, func(t *serial.Task, a group.Absence) error {
+		serial.Await(t, func(done func(protocol.ErrorCode)) { m.cfg.Groups.NoteAbsence(a, done) })
+		return nil
+	})
+}
