@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,6 +18,9 @@ import (
 
 // steadyPartitions exist from the beginning, and their mirrors never have a cause to stop.
 var steadyPartitions = []partition{{topicName, 0}, {topicName, 1}, {txnTopic, 0}, {txnTopic, 1}}
+
+// linkStall is the least time for which group offsets wait for a mirror that does not grow.
+const linkStall = 12 * time.Second
 
 // linkChecks compares what the checks of the two clusters have seen committed. Those also ensure that no end moves back.
 type linkChecks struct {
@@ -34,6 +38,10 @@ type linkChecks struct {
 	trimmed int64
 	// writtenBefore holds, for each offset that a group has committed at the source, the ends of steadyPartitions before that.
 	writtenBefore map[int64][]int64
+	// grown holds the last time at which each mirror has grown. excused holds its source's end at the last time
+	// at which it had not grown for linkStall: group offsets need not wait for the records before that.
+	grown   map[partition]time.Duration
+	excused map[partition]int64
 	// moved is set once the moved group has committed at the target.
 	moved bool
 }
@@ -57,6 +65,7 @@ func (m *mirrorLog) copied() []recordbatch.Batch {
 
 func newLinkChecks(target *world) linkChecks {
 	c := linkChecks{checked: map[*committedLog]int64{}, mayStop: map[string]bool{}, writtenBefore: map[int64][]int64{}}
+	c.grown, c.excused = map[partition]time.Duration{}, map[partition]int64{}
 	c.misled = map[string]bool{addedTopic: true} // brokers learn of a new partition at different times
 	for _, known := range target.checks.logs {   // a failback continues them
 		c.checked[known] = known.end()
@@ -89,6 +98,7 @@ func (l *clusterLink) afterEvent() {
 	}
 	for _, m := range l.mirrors {
 		next, batches := l.unchecked(m.own)
+		l.noteGrowth(m, len(batches) > 0)
 		for _, b := range batches {
 			l.checkBatch(m, b, next)
 			next = b.NextOffset()
@@ -99,6 +109,15 @@ func (l *clusterLink) afterEvent() {
 		for _, b := range batches {
 			l.checkOffsets(b)
 		}
+	}
+}
+
+func (l *clusterLink) noteGrowth(m *mirrorLog, grows bool) {
+	now := l.target.elapsed()
+	if last, known := l.grown[m.name]; grows || !known {
+		l.grown[m.name] = now
+	} else if now-last >= linkStall {
+		l.excused[m.name] = m.theirs.end()
 	}
 }
 
@@ -199,7 +218,7 @@ func (l *clusterLink) checkOffsets(b recordbatch.Batch) {
 			l.target.failf("group %q gets offset %d, which it has not committed at the source", key.Group, value.Offset)
 		default:
 			for i, end := range l.writtenBefore[value.Offset] {
-				if m := l.mirrorOf(steadyPartitions[i]); m.own.end() < end {
+				if m := l.mirrorOf(steadyPartitions[i]); m.own.end() < end && l.excused[m.name] < end {
 					l.target.failf("group %q gets offset %d, but %s lacks the older offsets from %d",
 						key.Group, value.Offset, m.name, m.own.end())
 				}
@@ -314,7 +333,7 @@ func (l *clusterLink) checkPromoted() {
 
 // checkStep checks a partition that has just taken a step of its promotion.
 func (l *clusterLink) checkStep(m *mirrorLog) {
-	if m.state == operations.MirrorSealing && m.cut != m.own.end() {
+	if m.state == operations.MirrorSealing && m.cut != m.own.end() && !m.own.lost { // the checks do not follow a log after a loss
 		l.target.failf("%s: the cut is at offset %d, but the mirror ends at %d", m.name, m.cut, m.own.end())
 	}
 	open := map[int64]bool{}

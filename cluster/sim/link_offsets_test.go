@@ -1,0 +1,429 @@
+package sim
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+	"kserver/protocol/recordbatch"
+)
+
+// secondSite is a link without random faults or clients. Each cluster has a controller, node 1, and the brokers 2 to 4.
+// The source has topicName, which groups read, and a topic with one replica on broker 4, which nobody reads.
+type secondSite struct {
+	*clusterLink
+	// prepare, if not nil, sees both clusters before they start.
+	prepare func(source, target *shape)
+	// read and unread are the partitions of the two topics.
+	read, unread partition
+}
+
+const (
+	// promptly is how long a change of an offset may take without a fault.
+	promptly = 8 * time.Second
+	// copyRetention is offsets.retention.minutes of the target.
+	copyRetention = time.Minute
+)
+
+func (s *secondSite) run(t *testing.T, story func()) {
+	t.Helper()
+	r := simulate(Config{Seed: 1}, func(w *world) {
+		s.clusterLink = newClusterLink(w, w.newNeighbor(), linkPlan{})
+		s.settings.Rate, s.settings.SkipDeleted, s.read, s.unread = 0, nil, partition{topicName, 0}, partition{"unread", 0}
+		defer func() {
+			for _, m := range slices.Concat(s.source.machines, s.target.machines) {
+				m.abandonLinks()
+			}
+		}()
+		source := plainShape(1)
+		source.Roles = layout(1, 0, 3)
+		target := source
+		s.target.overrides.set(1, "offsets.retention.minutes")
+		s.target.overrides.set(2000, "offsets.retention.check.interval.ms")
+		if s.prepare != nil {
+			s.prepare(&source, &target)
+		}
+		s.source.begin(source)
+		s.target.begin(target)
+		w.createTopic(placed(topicName, 2, 3))
+		w.createTopic(placed(s.unread.topic, 4))
+		s.write(s.read, 10)
+		s.write(s.unread, 1)
+		w.call(2, clientPort, &kmsg.FindCoordinatorRequest{CoordinatorKey: "any"})
+		w.expect("the source has no coordinators", func() string { return unless(w.groupLog("any") != nil) + w.unrecovered() })
+		s.target.expect("the link does not create its mirrors", s.create)
+		story()
+	})
+	if r.Err != nil {
+		t.Error(r.Err)
+	}
+}
+
+func unless(met bool) string {
+	if met {
+		return ""
+	}
+	return "not yet"
+}
+
+// placed returns a topic with one partition.
+func placed(name string, replicas ...int32) kmsg.CreateTopicsRequestTopic {
+	t := newTopic(name, -1, -1, "min.insync.replicas", "1")
+	t.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
+	return t
+}
+
+// write adds records to a partition of the source.
+func (s *secondSite) write(to partition, records int) {
+	w := s.source
+	known := w.checks.logNamed(to)
+	end := known.end() + int64(records)
+	w.expect("the source takes no records", func() string {
+		w.call(known.state.Leader, clientPort, produceRequest(to, w.batch(recordbatch.BuilderConfig{}, nil, []byte("value")), nil))
+		return unless(known.end() >= end)
+	})
+}
+
+// commit commits an offset at the source.
+func (s *secondSite) commit(group string, offset int64) {
+	w := s.source
+	w.expect("the source takes no offset", func() string {
+		r, _ := w.call(w.groupLog(group).state.Leader, clientPort, commitRequest(group, offset)).(*kmsg.OffsetCommitResponse)
+		return unless(r != nil && r.Topics[0].Partitions[0].ErrorCode == 0)
+	})
+}
+
+// expectCopy fails unless the target shows an offset, or -1 for none, in time.
+func (s *secondSite) expectCopy(group string, offset int64, within time.Duration) {
+	w, began := s.target, s.target.Now()
+	w.await(within, func() bool { return w.groupLog(group) != nil && w.offsetOf(group) == offset })
+	if got, took := w.offsetOf(group), w.Now().Sub(began); got != offset || took > within+time.Second {
+		w.failf("after %v, group %s has offset %d, expected %d: %s", took, group, got, offset, s.notCopied())
+	}
+}
+
+// follows commits an offset, and expects its copy.
+func (s *secondSite) follows(group string, offset int64, within time.Duration) {
+	s.commit(group, offset)
+	s.expectCopy(group, offset, within)
+}
+
+// keeps fails unless the target shows an offset for the whole time.
+func (s *secondSite) keeps(group string, offset int64, d time.Duration) {
+	for end := s.target.Now().Add(d); s.target.Now().Before(end); s.target.run(time.Second, nil) {
+		if got := s.target.offsetOf(group); got != offset {
+			s.target.failf("the offset of group %s changes from %d to %d: %s", group, offset, got, s.notCopied())
+		}
+	}
+}
+
+// notCopied returns that part of the link's status, as JSON.
+func (s *secondSite) notCopied() string {
+	var text []byte
+	s.target.expect("the link has no status", func() string {
+		done := false
+		askAboutLinks(s.target, &protocol.DescribeLinksRequest{}, operations.DescribeLinks{}, func(r *operations.Links, _ string) {
+			if done = true; r != nil {
+				text, _ = json.Marshal(r.Links[0].NotCopied)
+			}
+		})
+		s.target.run(recoveryTime, func() bool { return done })
+		return unless(text != nil)
+	})
+	return string(text)
+}
+
+// expectNamed fails unless the status and a failover name an omission, and a planned promotion is refused.
+func (s *secondSite) expectNamed(text string) {
+	w := s.target
+	w.expect("the omission is not named", func() string {
+		_, failover := s.alter(operations.AlterLink{Action: operations.LinkFailover, ValidateOnly: true})
+		if status := s.notCopied(); !strings.Contains(status, text) || !strings.Contains(failover, text) {
+			return fmt.Sprintf("%q is not in both %s and %s", text, status, failover)
+		}
+		return ""
+	})
+	if accepted, _ := s.alter(operations.AlterLink{Action: operations.LinkPromote, ValidateOnly: true}); accepted {
+		w.failf("a planned promotion is accepted")
+	}
+}
+
+func (s *secondSite) failOver() {
+	s.target.expect("the failover does not begin", func() string {
+		accepted, _ := s.alter(operations.AlterLink{Action: operations.LinkFailover})
+		return unless(accepted)
+	})
+	s.target.expect("the failover does not complete", s.unpromoted)
+}
+
+// groupOn returns a group whose partition of the offsets topic meets a condition.
+func (w *world) groupOn(wanted func(*metadata.Partition) bool) string {
+	for _, name := range []string{"a", "b"} {
+		if wanted(w.groupLog(name).state) {
+			return name
+		}
+	}
+	w.failf("no group has such a coordinator")
+	return ""
+}
+
+// restart starts a node again, with a clock that is off by skew.
+func (s *secondSite) restart(m *machine, skew time.Duration) {
+	m.die(false)
+	m.skew = skew
+	m.start()
+	m.w.expect("the cluster does not recover", m.w.unrecovered)
+}
+
+func singleReplicas(sh *shape) { sh.Replicas, sh.MinISR = 1, 1 }
+
+func TestLinkPassesALeaderlessSource(t *testing.T) {
+	t.Parallel()
+	var s secondSite
+	s.run(t, func() {
+		s.follows("a", 1, promptly)
+		s.source.machine(4).die(false)
+		s.source.expect("the partition keeps its leader", func() string { return unless(s.source.leaderMachine(s.unread) == nil) })
+		s.commit("a", 2)
+		s.keeps("a", 1, 8*time.Second) // as during an election
+		s.expectCopy("a", 2, 15*time.Second)
+		s.follows("a", 3, promptly)
+		s.expectNamed(`"unread","reason":"group offsets no longer wait for partition 0`)
+		s.source.machine(4).start()
+		s.target.expect("the partition stays named", func() string { return unless(!strings.Contains(s.notCopied(), "no longer wait")) })
+	})
+}
+
+func TestLinkPassesALeaderlessMirror(t *testing.T) {
+	t.Parallel()
+	s := secondSite{prepare: func(_, target *shape) { singleReplicas(target) }}
+	s.run(t, func() {
+		s.follows("a", 1, promptly)
+		w := s.target
+		down := w.leaderMachine(s.unread)
+		if down == w.leaderMachine(s.read) {
+			w.failf("both mirrors are on node %d", down.id)
+		}
+		down.die(false)
+		s.follows(w.groupOn(func(p *metadata.Partition) bool { return p.Leader != down.id }), 2, 25*time.Second)
+		s.expectNamed("no longer wait for partition 0")
+	})
+}
+
+func TestLinkPassesALeaderlessCoordinatorHere(t *testing.T) {
+	t.Parallel()
+	s := secondSite{prepare: func(_, target *shape) { singleReplicas(target) }}
+	s.run(t, func() {
+		s.follows("a", 1, promptly)
+		s.follows("b", 1, promptly)
+		w, reader := s.target, s.target.leaderMachine(s.read).id
+		lost := w.groupOn(func(p *metadata.Partition) bool { return p.Leader != reader })
+		down := w.machine(w.groupLog(lost).state.Leader)
+		other := w.groupOn(func(p *metadata.Partition) bool { return p.Leader != down.id })
+		down.die(false)
+		w.run(5*time.Second, nil)
+		s.follows(other, 2, 25*time.Second)
+		s.expectNamed("its coordinator here is not available")
+	})
+}
+
+func TestLinkPassesAnUnreachableBroker(t *testing.T) {
+	t.Parallel()
+	for id := int32(2); id <= 4; id++ {
+		var s secondSite
+		s.run(t, func() {
+			group := s.source.groupOn(func(p *metadata.Partition) bool { return p.Leader != id })
+			s.follows(group, 1, promptly)
+			s.sever(s.target.machines, []*machine{s.source.machine(id)})
+			s.follows(group, 2, 35*time.Second) // a timeout, and then the wait for its partitions
+			s.follows(group, 3, promptly)
+			s.expectNamed(fmt.Sprintf("the groups of broker %d are unknown", id))
+			s.heal()
+			s.target.expect("the broker stays named", func() string { return unless(!strings.Contains(s.notCopied(), "are unknown")) })
+		})
+	}
+}
+
+// place moves a mirror to other brokers.
+func (s *secondSite) place(name partition, replicas ...int32) {
+	w, known := s.target, s.target.checks.logNamed(name)
+	topic := kmsg.AlterPartitionAssignmentsRequestTopic{
+		Topic: name.topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}},
+	}
+	w.operator.order(&kmsg.AlterPartitionAssignmentsRequest{
+		TimeoutMillis: adminTimeoutMs, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{topic},
+	})
+	w.expect("the mirror does not move", func() string {
+		return unless(slices.Equal(known.state.Replicas, replicas) && len(known.state.ISR) == len(replicas))
+	})
+}
+
+// cutFetcher cuts the leader of a mirror from the source, but not the link's coordinator.
+func (s *secondSite) cutFetcher(name partition) {
+	w := s.target
+	s.place(name, 4)
+	w.run(2*time.Second, nil)
+	s.sever([]*machine{w.machine(4)}, s.source.machines)
+}
+
+func TestStalledMirrorGetsOnlyOffsetsThatItHas(t *testing.T) {
+	t.Parallel()
+	var s secondSite
+	s.run(t, func() {
+		s.follows("a", 1, promptly)
+		s.cutFetcher(s.read)
+		s.write(s.read, 5)
+		s.follows("a", 9, 25*time.Second)
+		s.commit("a", 15)
+		s.keeps("a", 9, 20*time.Second)
+		s.heal()
+		s.expectCopy("a", 15, recoveryTime)
+	})
+}
+
+// The last snapshot before an outage must not pass the partitions that the outage has stalled.
+func TestLostSourceLeavesExactOffsets(t *testing.T) {
+	t.Parallel()
+	var s secondSite
+	s.run(t, func() {
+		s.follows("a", 1, promptly)
+		s.cutFetcher(s.unread)
+		s.write(s.unread, 1)
+		s.commit("a", 2)
+		s.keeps("a", 1, 7*time.Second)
+		s.severAll()
+		s.keeps("a", 1, 2*time.Minute)
+	})
+}
+
+func (s *secondSite) deleteGroup(group string) {
+	req := &kmsg.DeleteGroupsRequest{Groups: []string{group}}
+	r, _ := s.source.call(s.source.groupLog(group).state.Leader, clientPort, req).(*kmsg.DeleteGroupsResponse)
+	if r == nil || r.Groups[0].ErrorCode != 0 {
+		s.source.failf("the group is not deleted: %+v", r)
+	}
+}
+
+func TestLinkForgetsAGroup(t *testing.T) {
+	t.Parallel()
+	var s secondSite
+	s.run(t, func() {
+		s.follows("a", 1, promptly)
+		s.follows("b", 1, promptly)
+		live := s.target.groupLog("b")
+		written := live.end()
+		s.deleteGroup("a")
+		s.keeps("a", 1, copyRetention)
+		s.expectCopy("a", -1, 25*time.Second)
+		if s.keeps("b", 1, copyRetention); live.end() != written {
+			s.target.failf("an unchanged offset is written %d times", live.end()-written)
+		}
+	})
+}
+
+func TestLinkForgetsAGroupOverRestarts(t *testing.T) {
+	t.Parallel()
+	var s secondSite
+	s.run(t, func() {
+		s.follows("a", 1, promptly)
+		s.deleteGroup("a")
+		for range 6 {
+			s.target.run(copyRetention/2, nil)
+			for _, m := range s.target.withRole(brokerRole) {
+				s.restart(m, 0)
+			}
+		}
+		s.expectCopy("a", -1, 0)
+	})
+}
+
+func TestLinkKeepsALiveGroup(t *testing.T) {
+	t.Parallel()
+	for name, trouble := range map[string]func(*secondSite){
+		"the source is lost":        func(s *secondSite) { s.severAll() },
+		"the link is paused":        func(s *secondSite) { s.alter(operations.AlterLink{Action: operations.LinkPause}) },
+		"its coordinator is down":   func(s *secondSite) { s.source.machine(s.source.groupLog("a").state.Leader).die(false) },
+		"a broker's clock is ahead": func(s *secondSite) { s.restart(s.target.machine(2), year) },
+		"the controller's clock is behind": func(s *secondSite) {
+			s.restart(s.target.machine(1), -year)
+		},
+		"it is excluded": func(s *secondSite) {
+			s.settings.ExcludeGroups = []string{"a"}
+			s.alter(operations.AlterLink{Action: operations.LinkAlter, Settings: &s.settings})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := &secondSite{prepare: func(source, _ *shape) { singleReplicas(source) }}
+			s.run(t, func() {
+				s.follows("a", 1, promptly)
+				trouble(s)
+				s.keeps("a", 1, 2*copyRetention)
+				s.failOver()
+				s.keeps("a", 1, copyRetention/2)
+			})
+		})
+	}
+}
+
+func TestOffsetsFlowAfterAWrongClock(t *testing.T) {
+	t.Parallel()
+	for name, roles := range map[string][]role{"one of four nodes": layout(1, 0, 3), "the only node": layout(0, 1, 0)} {
+		t.Run(name, func(t *testing.T) {
+			s := secondSite{prepare: func(_, target *shape) {
+				singleReplicas(target)
+				target.Roles = roles
+			}}
+			s.run(t, func() {
+				s.follows("a", 1, promptly)
+				for i, m := range s.target.withRole(brokerRole) {
+					s.restart(m, 24*time.Hour)
+					s.follows("a", int64(2*i+2), 2*promptly)
+					s.restart(m, 0)
+					s.follows("a", int64(2*i+3), 2*promptly)
+				}
+			})
+		})
+	}
+}
+
+func TestNoCopyLiesPastTheCut(t *testing.T) {
+	t.Parallel()
+	s := secondSite{prepare: func(_, target *shape) { target.MinISR = 1 }}
+	s.run(t, func() {
+		w := s.target
+		s.follows("a", 10, promptly)
+		known := w.checks.logNamed(s.read)
+		s.place(s.read, 3, 4)
+		w.machine(4).die(false)
+		s.write(s.read, 5)
+		s.follows("a", 15, recoveryTime)
+		s.severAll()
+		w.machine(4).start()
+		w.net.Cut(4, 3)
+		s.applyCuts()
+		w.run(5*time.Second, nil)
+		w.machine(3).die(false)
+		known.givenUp = true
+		w.expect("an unclean election fails", func() string {
+			w.call(4, clientPort, electLeaders(uncleanElection, s.read))
+			return unless(known.state.Leader == 4)
+		})
+		w.heal()
+		w.machine(3).start()
+		s.applyCuts()
+		s.failOver()
+		s.expectCopy("a", 10, 0)
+		for _, m := range w.withRole(brokerRole) {
+			s.restart(m, 0)
+		}
+		s.expectCopy("a", 10, 0)
+	})
+}
