@@ -185,12 +185,8 @@ func (s *source) listOffsets(t *serial.Task, class string, routes []route, times
 	for _, r := range routes {
 		byBroker[r.broker] = append(byBroker[r.broker], r)
 	}
-	timeout := askTimeout
-	if timestamp >= 0 {
-		timeout = searchTimeout
-	}
 	_ = serial.Each(t, len(byBroker), slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
-		resp, err := askWithin[*kmsg.ListOffsetsResponse](t, s, channel{broker, class}, offsetsRequest(byBroker[broker], timestamp), timeout)
+		resp, err := s.askOffsets(t, channel{broker, class}, byBroker[broker], timestamp)
 		for _, r := range byBroker[broker] {
 			found.errs[r.Partition] = cmp.Or(err, errOmitted)
 		}
@@ -206,6 +202,17 @@ func (s *source) listOffsets(t *serial.Task, class string, routes []route, times
 		return nil
 	})
 	return found
+}
+
+func (s *source) askOffsets(t *serial.Task, on channel, routes []route, timestamp int64) (*kmsg.ListOffsetsResponse, error) {
+	req := offsetsRequest(routes, timestamp)
+	if timestamp < 0 {
+		return ask[*kmsg.ListOffsetsResponse](t, s, on, req)
+	}
+	req.Version = req.MaxVersion()
+	resp, err := s.exchange(t, on, req, searchTimeout, nil)
+	typed, _ := resp.(*kmsg.ListOffsetsResponse)
+	return typed, err
 }
 
 func offsetsRequest(routes []route, timestamp int64) *kmsg.ListOffsetsRequest {

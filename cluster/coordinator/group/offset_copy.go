@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kserver/cluster/coordinator"
+	"kserver/internal/clock"
 	"kserver/internal/planted"
 	"kserver/protocol"
 )
@@ -17,15 +18,22 @@ import (
 // copiedEpoch marks the record of a copied offset, in place of a leader epoch. Clients get -1.
 const copiedEpoch = -2
 
-// Mirroring is the time during which a link copies a topic, in Unix milliseconds. UntilMs is math.MaxInt64 while it does.
-// Both are 0 for other topics.
-type Mirroring struct{ SinceMs, UntilMs int64 }
+// maxAhead is how far the agreed times of two nodes can differ. A copy from further in the future was read under a wrong clock.
+const maxAhead = 2 * clock.MaxSkew
+
+// Mirroring describes a topic that a link copies or has copied. It is zero for other topics.
+type Mirroring struct {
+	// SinceMs and UntilMs bound the time of copying, in Unix milliseconds. UntilMs is math.MaxInt64 while it lasts.
+	SinceMs, UntilMs int64
+	// Cuts holds the offset at which copying has ended in each partition, once that is known.
+	Cuts []int64
+}
 
 // Copy holds the offsets of a group at the source.
 type Copy struct {
 	Group   string         `json:"group"`
 	Offsets []CopiedOffset `json:"offsets"`
-	// ReadMs is when they were read. A copy never replaces a later one.
+	// ReadMs is when they were read, by clock.Majority.Agreed. A copy never replaces a later one.
 	ReadMs       int64 `json:"read_ms"`
 	ValidateOnly bool  `json:"validate_only,omitempty"`
 }
@@ -66,7 +74,12 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 	if _, share := g.(*shareGroup); share {
 		return Copied{Code: protocol.InconsistentGroupProtocol}
 	}
-	var records []coordinator.Record
+	nowMs := s.cfg.Majority.Agreed(ev.Now()).UnixMilli()
+	latestMs := nowMs + maxAhead.Milliseconds()
+	if from.ReadMs > latestMs { // it may be older than any stored copy
+		return Copied{Code: protocol.UnstableOffsetCommit}
+	}
+	changed := map[offsetKey]*committedOffset{}
 	var topic TopicInfo
 	var mirroring Mirroring
 	for _, o := range from.Offsets {
@@ -77,6 +90,14 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 		old := s.offsets[from.Group].get(o.Topic, o.Partition)
 		if old != nil && (old.isOfOther(topic.ID) || !old.copied && old.commitMs < mirroring.SinceMs) {
 			old = nil
+		}
+		key := offsetKey{o.Topic, o.Partition}
+		if old != nil && old.copied && (old.absentMs > 0 || old.commitMs > latestMs) {
+			shown := *old
+			if shown.absentMs = 0; shown.commitMs > latestMs {
+				shown.commitMs = nowMs // all that is known of its time is that it has passed, so only a later read may replace it
+			}
+			old, changed[key] = &shown, &shown
 		}
 		read := g != nil && !g.isEmpty() && g.subscribes(o.Topic) || s.pending.hasOffset(from.Group, o.Topic, o.Partition)
 		switch {
@@ -90,19 +111,34 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 			result.Code = protocol.UnstableOffsetCommit
 		case old == nil && s.metrics.Bytes.Load() >= s.cfg.MaxBytes/2: // the source's groups must not crowd out local ones
 			result.Code = protocol.PolicyViolation
-		case !from.ValidateOnly:
-			records = append(records, offsetRecord(from.Group, o.Topic, o.Partition, &committedOffset{
-				offset: o.Offset, leaderEpoch: copiedEpoch, metadata: string(o.Metadata),
+		default:
+			changed[key] = &committedOffset{
+				offset: o.Offset, copied: true, metadata: string(o.Metadata),
 				commitMs: from.ReadMs, expireMs: noTimestamp, topicID: topic.ID,
-			}))
+			}
 		}
 	}
-	if len(records) > 0 {
-		if err := ev.WriteInParts(records); err != nil {
+	if !from.ValidateOnly {
+		if err := s.storeCopies(ev, from.Group, changed); err != nil {
 			result.Code = coordinator.AppendError(err)
 		}
 	}
 	return result
+}
+
+// storeCopies writes copies of a group. It leaves out the partitions with an offset in an open transaction, because
+// the later record would win over that offset.
+func (s *shard) storeCopies(ev *coordinator.Event, id string, copies map[offsetKey]*committedOffset) error {
+	if len(copies) == 0 {
+		return nil
+	}
+	var records []coordinator.Record
+	for _, k := range slices.SortedFunc(maps.Keys(copies), compareOffsetKeys) {
+		if !s.pending.hasOffset(id, k.topic, k.partition) {
+			records = append(records, offsetRecord(id, k.topic, k.partition, copies[k]))
+		}
+	}
+	return ev.WriteInParts(records)
 }
 
 // Reading names a group and a topic in which it has offsets.
