@@ -32,7 +32,7 @@ declare -A step_paths=(
 ^(cluster/(broker|compose|logs|node)\.go|cluster/api/(front|handlers)/|cmd/kserver/(adopt|migrate))
 ^engine/(index/|producer/|internal/(ondisk|segment)/|clean_shutdown|leader_epoch|manager_open|log_load|.*recover)"
 	[link]="$interop_paths
-^(cluster/(link|peer|transport)|engine/producer|security/clientconfig)/
+^(cluster/(link|peer|transport)|engine/producer|internal/dialect|security/clientconfig)/
 ^(client|cluster|protocol)/(.*[/_])?(link|mirror)"
 	[tiered]="$interop_paths
 ^(cluster/tier|engine/objstore|cmd/kserver/internal/restore)/

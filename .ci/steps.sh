@@ -535,8 +535,9 @@ step_migration-rest() {
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part migration-rest
 }
 
-# Cluster links from Kafka on ZooKeeper and from kserver.
+# Cluster links from Kafka on ZooKeeper and from kserver, and a second site that runs for ten minutes.
 step_link-rest() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part link-rest
+	go test -count=1 -v -timeout 20m -run '^TestSecondSite$' ./cmd/kserver -site.duration 10m
 }

@@ -19,15 +19,16 @@
 //     first trace of compaction, because it may have missed one. If the source has had no record since the first copy began, the
 //     partition is only unverified, which prevents a planned promotion until a comparison finds it equal.
 //  5. Group offsets are stored when the mirrors have all records that the source had after the offsets were read. So a failover
-//     repeats work instead of skipping it. They never replace what a group has committed here (group.Copy).
-//  6. What the source does not show may be hidden, so it is never deleted here. The exception is the list of ACLs,
-//     which a source gives whole or not at all.
+//     repeats work instead of skipping it. A partition that stalls while the source responds is passed and named. Copies never
+//     replace what a group has committed here, and end at the cut (group.Copy).
+//  6. What the source does not show may be hidden, so it is never deleted here. The exceptions are the list of ACLs, which a
+//     source gives whole or not at all, and offsets whose absence their coordinator confirms for offsets.retention.minutes.
 //  7. What the source has is current here, or is named as an omission. A status, a trial and a promotion find omissions with the
 //     same functions, and a failover repeats those of the status.
 //  8. A schema id never gets a second meaning: the source's schemas are mirrored or named, and new ids avoid the source's.
 //
-// cursor.go and followers.go have rules 1 to 4, groups.go rule 5, topics.go and acls.go rule 6, omissions.go rule 7, and
-// schemas.go rule 8.
+// cursor.go and followers.go have rules 1 to 4, stalls.go rule 5, topics.go, acls.go and leftovers.go rule 6, omissions.go
+// rule 7, and schemas.go rule 8.
 //
 // # Promotion
 //

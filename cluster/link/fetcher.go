@@ -244,8 +244,8 @@ func (done committed) Reached(_ int32, err error) { done(err) }
 // fetch sends one request, and copies the records of its response.
 func (f *fetcher) fetch(t *serial.Task) {
 	t.Sleep(f.l.source.pause(f.on))
-	sent, size, bytes := f.l.m.now(), f.l.fetchBytes(f.size), 0
-	req := &peer.BufferedRequest{Request: f.request(size, sent.UnixMilli()), Buffer: &f.buffer}
+	sent, sentMs, size, bytes := f.l.m.now(), f.l.m.nowMs(), f.l.fetchBytes(f.size), 0
+	req := &peer.BufferedRequest{Request: f.request(size, sentMs), Buffer: &f.buffer}
 	var informative bool
 	var code int16
 	_, err := f.l.source.exchange(t, f.on, req, fetchTimeout, func(r kmsg.Response) {
@@ -261,9 +261,9 @@ func (f *fetcher) fetch(t *serial.Task) {
 	}
 	took, pause, moved := f.l.m.now().Sub(sent), f.l.source.pause(f.on), false
 	for _, e := range f.feeds {
-		e.p.throttledMs = inMs(sent.UnixMilli(), took+pause)
+		e.p.throttledMs = inMs(sentMs, took+pause)
 		if e.err = cmp.Or(e.err, err); informative {
-			e.report(sent.UnixMilli())
+			e.report(sentMs)
 			moved = moved || e.received
 		}
 	}
@@ -307,7 +307,7 @@ func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
 func (f *fetcher) store(resp *kmsg.FetchResponse, connection any, size int) (bytes int) {
 	var g replica.AppendGroup
 	defer g.Flush()
-	nowMs := f.l.m.now().UnixMilli()
+	nowMs := f.l.m.nowMs()
 	for _, e := range f.feeds {
 		if e.connection != nil && e.connection != connection { // the source may have restarted between two fetches
 			e.err = errReconnected

@@ -44,8 +44,7 @@ func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (*sn
 
 // readGroups takes a snapshot of the groups whose coordinators respond.
 func (l *link) readGroups(t *serial.Task, mirrors []*mirror, stable bool) (_ *snapshot, err error) {
-	now := l.m.now()
-	s := &snapshot{read: now, readMs: l.m.cfg.Majority.Agreed(now).UnixMilli(), mirrors: map[string]*mirror{}, down: map[int32]error{}}
+	s := &snapshot{read: l.m.now(), readMs: l.m.nowMs(), mirrors: map[string]*mirror{}, down: map[int32]error{}}
 	for _, m := range mirrors {
 		s.mirrors[m.Name] = m
 	}
@@ -203,7 +202,7 @@ func (s *snapshot) note(name string, result group.Copied) {
 	case result.Behind:
 		s.conflict(name, "it has older offsets of its own on this cluster"+advice)
 	case result.Own:
-		s.notice("", name, "it has consumed on this cluster, and keeps its own offsets")
+		s.notice("", name, "it has consumed on this cluster, and keeps its own offsets: after a trial, it would skip what it has read")
 	}
 }
 

@@ -159,7 +159,7 @@ func (l *link) mirrorsIn(state operations.MirrorState) []*mirror {
 func (l *link) keepRouting(t *serial.Task) {
 	for checked := l.m.now(); ; t.Sleep(tick) {
 		now := l.m.now()
-		checkAll := now.Sub(checked) >= refreshInterval
+		checkAll := now.Sub(checked).Abs() >= refreshInterval
 		if checkAll {
 			checked = now
 		}

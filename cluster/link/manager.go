@@ -82,6 +82,10 @@ func (m *Manager) image() *metadata.MetadataImage { return m.published.Load() }
 
 func (m *Manager) now() time.Time { return m.cfg.Clock.Now() }
 
+// nowMs returns the time for what is stored, or compared with the times of other nodes. A clock that was ahead for a moment
+// would otherwise stop a compacted mirror for good, or hide that one has been behind.
+func (m *Manager) nowMs() int64 { return m.cfg.Majority.Agreed(m.now()).UnixMilli() }
+
 // reconcile starts, updates and stops links.
 func (m *Manager) reconcile() {
 	if m.outdated.Store(false); m.closed.Load() {

@@ -70,7 +70,7 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 	m.storeAbsences(t, req.Absences)
 	resp := &NodeResponse{Offsets: m.storeOffsets(t, req.Offsets), Ends: m.localEnds(t, req.Ends)}
 	if l := m.find(req.Report); l != nil {
-		nowMs := m.now().UnixMilli()
+		nowMs := m.nowMs()
 		for _, p := range l.led {
 			l.inspect(p)
 			resp.Progress = append(resp.Progress, p.progress(nowMs))

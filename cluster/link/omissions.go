@@ -2,6 +2,7 @@ package link
 
 import (
 	"slices"
+	"strings"
 
 	"kserver/protocol/operations"
 )
@@ -55,9 +56,19 @@ func listOf(parts ...[]operations.Reason) (list reasons) {
 				continue
 			}
 		}
+		r.Topic, r.Group = shorten(r.Topic), shorten(r.Group)
 		list.Add(r)
 	}
 	return list
+}
+
+// shorten cuts a name that is longer than any topic's. The source chooses the names, and every report repeats them.
+func shorten(name string) string {
+	const most = 250
+	if len(name) <= most {
+		return name
+	}
+	return strings.ToValidUTF8(name[:most-len("...")], "") + "..."
 }
 
 func concat(first, rest reasons) reasons {

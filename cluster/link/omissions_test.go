@@ -3,6 +3,7 @@ package link
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,5 +80,14 @@ func TestDistinctGroups(t *testing.T) {
 		if g := got[0]; len(got) != 1 || g.state != c.state || !errors.Is(g.fault, c.fault) || (g.offsets == nil) != (c.fault != nil) {
 			t.Errorf("%s: %d groups, the first is %+v", name, len(got), g)
 		}
+	}
+}
+
+func TestLongNamesAreShortened(t *testing.T) {
+	var o omissions
+	o.unselected.Add(operations.Reason{Group: strings.Repeat("é", 15_000)})
+	o.notice(strings.Repeat("t", 249), "", "")
+	if list := o.list().Items; len(list[0].Topic) != 249 || len(list[1].Group) > 250 || !strings.HasSuffix(list[1].Group, "é...") {
+		t.Errorf("%.1000v", list)
 	}
 }

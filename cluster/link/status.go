@@ -73,7 +73,7 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 			} else if described.Problem != "" {
 				waiting++
 			}
-		case m.ReadOnly() && l.m.now().UnixMilli() > inMs(m.StoppedMs, time.Minute):
+		case m.ReadOnly() && l.m.nowMs() > inMs(m.StoppedMs, time.Minute):
 			stuck++
 		case sync.Grown[m.Name] > 0:
 			described.Problem = fmt.Sprintf("the source has records past the cut, which are not copied (offsets: %d)", sync.Grown[m.Name])

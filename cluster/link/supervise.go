@@ -17,12 +17,12 @@ const superviseInterval = 2 * time.Second
 // keepSupervising is the coordinator's work that needs no source: it stores what the leaders report, and completes promotions.
 func (l *link) keepSupervising(t *serial.Task) {
 	for last := (time.Time{}); ; t.Sleep(tick) {
-		now := l.m.now()
-		promoting := func(m *mirror) bool { return m.ReadOnly() && now.UnixMilli() < inMs(m.StoppedMs, time.Minute) }
+		now, nowMs := l.m.now(), l.m.nowMs()
+		promoting := func(m *mirror) bool { return m.ReadOnly() && nowMs < inMs(m.StoppedMs, time.Minute) }
 		switch {
 		case !l.m.coordinates():
 			l.latest.Store(nil)
-		case now.Sub(last) >= superviseInterval || slices.ContainsFunc(l.mirrors, promoting):
+		case now.Sub(last).Abs() >= superviseInterval || slices.ContainsFunc(l.mirrors, promoting):
 			last = now
 			l.supervise(t)
 		}
