@@ -100,18 +100,18 @@ func permits(key, value string) bool {
 	return (key == configs.AuthorizerClass && value == "") || (key == configs.AllowEveryone && value == "true")
 }
 
-// CheckReplacement returns an error if b takes the place of a registered broker with none of its log directories, and would allow
-// what that broker has denied. It cannot be held back, because it inherits the replicas.
-func CheckReplacement(image *metadata.MetadataImage, b *metadata.Broker) error {
-	old, known := image.Broker(b.ID)
-	if !known || slices.ContainsFunc(old.LogDirs, func(dir metadata.UUID) bool { return slices.Contains(b.LogDirs, dir) }) {
+// CheckReplacement returns an error if a node takes the place of a registered broker with none of its log directories, and would
+// allow what that broker has denied. It cannot be held back, because it inherits the replicas.
+func CheckReplacement(image *metadata.MetadataImage, node *configs.Broker, dirs []metadata.UUID) error {
+	old, known := image.Broker(node.NodeID)
+	if !known || slices.ContainsFunc(old.LogDirs, func(dir metadata.UUID) bool { return slices.Contains(dirs, dir) }) {
 		return nil
 	}
-	before, now := resolve(image, old, nil), resolve(image, b, nil)
-	for _, key := range now.keys() {
-		if before.values[configs.AuthorizerClass] != "" && permits(key, now.values[key]) && !permits(key, before.values[key]) {
+	before := resolve(image, old, nil).values
+	for key, value := range node.SharedSettings() {
+		if before[configs.AuthorizerClass] != "" && permits(key, value) && !permits(key, before[key]) {
 			return fmt.Errorf("this node replaces broker %d, and would allow what that has denied: set %s=%s. "+
-				"If you want another value, change it once the node has joined", b.ID, key, before.values[key])
+				"If you want another value, change it once the node has joined", old.ID, key, before[key])
 		}
 	}
 	return nil

@@ -21,8 +21,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	self := metadata.Broker{ID: p.cfg.Broker.NodeID, LogDirs: plan.Register, Features: declaredSettings(p.cfg.Broker)}
-	if err := agreement.CheckReplacement(image, &self); err != nil {
+	if err := agreement.CheckReplacement(image, p.cfg.Broker, plan.Register); err != nil {
 		return nil, err
 	}
 	incarnation, err := metadata.NewUUID(p.cfg.Random)
@@ -46,7 +45,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		Time:         p.skew.takeTime,
 		Leaders:      p.cfg.Replicas(),
 		AssumedLease: metadata.LongestLease(max(session.Timeout, 2*session.HeartbeatInterval), session.HeartbeatInterval),
-		Declared:     self.Features,
+		Declared:     declaredSettings(p.cfg.Broker),
 		Controller:   &toController,
 		Published:    func() int64 { return p.Image().Version },
 		Fenced:       p.fenced,
