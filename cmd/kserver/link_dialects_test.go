@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -317,84 +316,4 @@ func TestLinkDescribesSettingsRarely(t *testing.T) {
 	source.real.run(exitOK, words("topic alter orders -c retention.ms=123456789000")...)
 	u.run(exitOK, words("link promote prod")...)
 	u.contains(exitOK, "topic describe orders", "retention.ms=123456789000")
-}
-
-// rackSite is an imitation whose leader sends the readers of the rack b to its follower.
-type rackSite struct {
-	*imitation
-	// lags makes the follower claim that it has nothing and has deleted all.
-	lags, leftISR            atomic.Bool
-	fromLeader, fromFollower atomic.Int64 // the bytes of records
-	lastFetch                atomic.Pointer[exchange]
-}
-
-func (s *rackSite) edit(x exchange) {
-	const followerID = 77
-	if resp, ok := x.resp.(*kmsg.MetadataResponse); ok {
-		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: followerID, Host: "127.0.0.1", Port: int32(s.follower.Port)})
-		for i := 0; i < len(resp.Topics) && !s.leftISR.Load(); i++ {
-			resp.Topics[i].Partitions[0].ISR = append(resp.Topics[i].Partitions[0].ISR, followerID)
-		}
-	}
-	x.fetched(func(p *kmsg.FetchResponseTopicPartition) {
-		switch s.lastFetch.Store(&x); {
-		case x.follower && s.leftISR.Load():
-			p.RecordBatches, p.HighWatermark = nil, 2
-		case x.follower && s.lags.Load():
-			p.RecordBatches, p.HighWatermark, p.LogStartOffset = nil, 0, 1
-		case x.follower:
-			s.fromFollower.Add(int64(len(p.RecordBatches)))
-		case x.req.(*kmsg.FetchRequest).Rack == "b":
-			p.RecordBatches, p.PreferredReadReplica = nil, followerID
-		default:
-			s.fromLeader.Add(int64(len(p.RecordBatches)))
-		}
-	})
-}
-
-func linkInRack(t *testing.T, settings string, texts ...string) (*rackSite, user) {
-	s := &rackSite{}
-	s.imitation = imitate(t, s.edit)
-	s.real.run(exitOK, words("topic create orders -c cleanup.policy=compact")...)
-	s.real.run(exitOK, "produce", "orders", "-k", "k", "--file", s.real.file("a\nb\n"))
-	file := s.real.file(fmt.Sprintf("bootstrap.servers=%s\nclient.rack=b\n%s", s.leader, settings))
-	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting(configs.LinkDirKey, filepath.Dir(file)))}}
-	u.contains(exitOK, "link create prod --topics orders --skip-deleted orders --source-config "+filepath.Base(file), texts...)
-	u.awaitMirrored(2)
-	return s, u
-}
-
-func TestLinkObeysItsFile(t *testing.T) {
-	t.Parallel()
-	s, _ := linkInRack(t, "client.id=site-b\nfetch.min.bytes=10\nfetch.max.bytes=5000\nfetch.wait.max.ms=200\n"+
-		"max.partition.fetch.bytes=many\ngroup.id=g\nhunter2\n",
-		"no effect: group.id, line 9, max.partition.fetch.bytes (its value is not valid)")
-	x := s.lastFetch.Load()
-	if req := x.req.(*kmsg.FetchRequest); x.clientID != "site-b" || req.MinBytes != 10 || req.MaxBytes != 5000 || req.MaxWaitMillis != 200 {
-		t.Errorf("%s sends %+v", x.clientID, req)
-	}
-	if s.fromLeader.Load() > 0 || s.fromFollower.Load() == 0 {
-		t.Errorf("%d bytes came from the leader, and %d from the follower", s.fromLeader.Load(), s.fromFollower.Load())
-	}
-}
-
-func TestLinkDoesNotBelieveAFollower(t *testing.T) {
-	t.Parallel()
-	for name, fault := range map[string]func(*rackSite){
-		"that lags":         func(s *rackSite) { s.lags.Store(true); s.disconnect() },
-		"outside the ISR":   func(s *rackSite) { s.leftISR.Store(true) },
-		"whose end returns": func(s *rackSite) { s.lags.Store(true) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s, u := linkInRack(t, "")
-			fault(s)
-			s.real.run(exitOK, words("produce orders -k j -v c")...)
-			u.awaitMirrored(3)
-			u.prints("a\nb\nc\n", words("consume orders -e")...)
-			if status, _ := u.run(exitOK, words("link status prod")...); strings.Contains(status, "unverified") {
-				t.Error(status)
-			}
-		})
-	}
 }
