@@ -13,7 +13,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
@@ -53,7 +52,7 @@ func deleteMirrors(ctx context.Context, s *session, link string, dryRun bool) ([
 	if err != nil {
 		return nil, err
 	}
-	topics, err := deletableMirrors(ctx, s, l)
+	topics, _, err := deletableMirrors(ctx, s, l)
 	if err != nil || l.State == operations.LinkEnded {
 		return nil, err
 	}
@@ -77,8 +76,8 @@ func deletePausedMirrors(ctx context.Context, s *session, link string) ([]string
 	if err != nil {
 		return nil, err
 	}
-	topics, err := deletableMirrors(ctx, s, l)
-	if err == nil && needsSchemas(l) {
+	topics, schemasStay, err := deletableMirrors(ctx, s, l)
+	if err == nil && schemasStay {
 		err = keepSchemas(ctx, s, link)
 	}
 	if err != nil || len(topics) == 0 {
@@ -95,35 +94,42 @@ func deletePausedMirrors(ctx context.Context, s *session, link string) ([]string
 	return topics, failures.err()
 }
 
-// needsSchemas reports whether the link mirrors schemas that must outlast it: those of promoted topics, or this cluster's own.
-func needsSchemas(l operations.LinkStatus) bool {
-	schemas := mirrorsOf(l, []string{protocol.SchemasTopic})
+// needsSchemas reports whether the link mirrors schemas that must outlast it: those of promoted topics or of another link to the
+// same source, or this cluster's own.
+func needsSchemas(ctx context.Context, s *session, l operations.LinkStatus) (bool, error) {
+	if schemas := mirrorsOf(l, []string{schemasTopic}); len(schemas) == 0 || schemas[0].State != operations.Mirroring {
+		return false, nil
+	}
+	links, err := client.DescribeLinks(ctx, s.cluster.cl)
+	shared := slices.ContainsFunc(links, func(o operations.LinkStatus) bool { return o.SourceCluster == l.SourceCluster && o.Name != l.Name })
 	moved := slices.ContainsFunc(l.Mirrors, func(m operations.MirrorStatus) bool { return m.State != operations.Mirroring })
-	return len(schemas) == 1 && schemas[0].State == operations.Mirroring && (moved || l.Settings.Failback)
+	return shared || moved || l.Settings.Failback, err
 }
 
 func keepSchemas(ctx context.Context, s *session, link string) error {
-	change := operations.AlterLink{Action: operations.LinkFailover, Name: link, Topics: []string{protocol.SchemasTopic}}
+	change := operations.AlterLink{Action: operations.LinkFailover, Name: link, Topics: []string{schemasTopic}}
 	if _, err := client.AlterLink(ctx, s.cluster.cl, change); err != nil {
 		return err
 	}
-	s.out.note("promoting %s, because the topics that stay may need its schemas", protocol.SchemasTopic)
+	s.out.note("promoting %s, because the topics that stay may need its schemas", schemasTopic)
 	_, err := awaitPromotion(s, link, change.Topics)
 	return err
 }
 
-// deletableMirrors returns the topics that are still mirroring. It fails if anything would keep the link from being deleted with them.
-func deletableMirrors(ctx context.Context, s *session, l operations.LinkStatus) (topics []string, err error) {
+// deletableMirrors returns the topics that are still mirroring, without _schemas if that must stay. It fails if anything would keep
+// the link from being deleted with them.
+func deletableMirrors(ctx context.Context, s *session, l operations.LinkStatus) (topics []string, schemasStay bool, err error) {
 	for _, m := range l.Mirrors {
 		if m.State == operations.Mirroring {
 			topics = append(topics, m.Topic)
 		} else if m.State != operations.MirrorPromoted {
-			return nil, client.Failf(client.ExitFailed, "topic %s is being promoted: wait until that is complete", m.Topic)
+			return nil, false, client.Failf(client.ExitFailed, "topic %s is being promoted: wait until that is complete", m.Topic)
 		}
 	}
-	topics = slices.DeleteFunc(topics, func(topic string) bool { return topic == protocol.SchemasTopic && needsSchemas(l) })
-	if err := checkNoneHidden(l); err != nil || len(topics) == 0 {
-		return nil, err
+	schemasStay, err = needsSchemas(ctx, s, l)
+	topics = slices.DeleteFunc(topics, func(topic string) bool { return topic == schemasTopic && schemasStay })
+	if err := cmp.Or(err, checkNoneHidden(l)); err != nil || len(topics) == 0 {
+		return nil, schemasStay, err
 	}
 	access, err := s.cluster.topicAccess(ctx, topics)
 	for _, t := range access {
@@ -133,5 +139,5 @@ func deletableMirrors(ctx context.Context, s *session, l operations.LinkStatus) 
 	if err == nil && deletionDisabled(ctx, s.cluster) {
 		err = client.TopicError(topics[0], kerr.TopicDeletionDisabled, "the cluster has delete.topic.enable=false")
 	}
-	return topics, err
+	return topics, schemasStay, err
 }

@@ -179,14 +179,16 @@ func (f *fetcher) fetch(t *serial.Task) {
 		f.session.reset()
 	}
 	took, pause, moved := f.l.m.now().Sub(sent), f.l.source.pause(f.on), false
+	f.turn = f.l.spend(bytes)
+	limited := f.l.rate.Until(f.turn, f.l.m.now())
 	for _, e := range f.feeds {
-		e.p.throttledMs = inMs(sentMs, took+pause)
+		e.p.throttledMs, e.p.limitedMs = inMs(sentMs, took+pause), inMs(sentMs, took+limited)
 		if e.err = cmp.Or(e.err, err); informative {
 			e.report(sentMs)
 			moved = moved || e.received
 		}
 	}
-	if f.turn = f.l.spend(bytes); took+pause >= slowFetch {
+	if took+pause >= slowFetch {
 		f.size = max(f.size/2, minFetchBytes)
 	} else if bytes >= size/2 {
 		f.size = min(2*f.size, maxFetchBytes)

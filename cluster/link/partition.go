@@ -35,9 +35,9 @@ type partition struct {
 	apart   bool
 	problem error
 	retryAt time.Time
-	// throttledMs is the end of the last pause that a quota of the source has demanded.
-	throttledMs int64
-	backoff     clock.Backoff
+	// throttledMs is the end of the last pause that a quota of the source has demanded, and limitedMs of that for the link's rate.
+	throttledMs, limitedMs int64
+	backoff                clock.Backoff
 
 	// seen is the latest end of the source, and goal the oldest that the high watermark has not reached.
 	seen, goal sighting
@@ -112,7 +112,7 @@ type progress struct {
 	Final     bool                   `json:"final,omitempty"`
 	Settled   operations.MirrorState `json:"settled,omitempty"`
 	History   metadata.MirrorHistory `json:"history,omitzero"`
-	// Queued means that the partition lags only because it shares the fetches with others.
+	// Queued means that the partition lags only because it shares the fetches with others, or a quota or rate delays them.
 	Queued bool `json:"queued,omitempty"`
 }
 
@@ -144,14 +144,15 @@ func (p *partition) progress(nowMs int64) progress {
 	}
 	r.SourceEnd, r.ContactMs = p.seen.end, max(0, nowMs-p.seen.ms)
 	r.Records, r.Ms = max(0, r.SourceEnd-r.End), max(0, nowMs-p.currentMs)
-	switch inTouch := p.fetching && p.problem == nil && r.ContactMs < refreshInterval.Milliseconds(); {
+	inTouch := p.fetching && p.problem == nil && r.ContactMs < refreshInterval.Milliseconds()
+	switch {
 	case r.Records == 0 && inTouch:
 		r.Ms = 0
 	case r.Records == 0: // it may have grown since
 		r.Records = operations.Unknown
-	default:
-		r.Queued = inTouch && p.log.Log().LogEndOffset() == r.End
 	}
+	paused := p.fetching && p.problem == nil && nowMs < max(p.throttledMs, p.limitedMs)
+	r.Queued = (paused || (inTouch && r.Records > 0)) && p.log.Log().LogEndOffset() == r.End
 	return r
 }
 

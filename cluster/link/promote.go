@@ -73,7 +73,7 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 	}
 	result.Topics = slices.Compact(slices.Sorted(slices.Values(result.Topics)))
 	_, err = l.m.change(t, change)
-	if err == nil && !req.ValidateOnly && len(mirrors) > 0 && l.m.image().SchemaGap() == 0 {
+	if err == nil && !req.ValidateOnly && len(mirrors) > 0 && (l.m.image().SchemaGap() == 0 || l.m.checkUpgraded() != nil) {
 		result.NotCopied = concat(listOf([]operations.Reason{{Reason: idsUnreserved}}), result.NotCopied)
 	}
 	return result, err

@@ -19,7 +19,7 @@ import (
 const schemasOmitted = "schemas, if the source has any: copy them with kserver schema import, " +
 	"or the ids in its records are unknown here or mean other schemas"
 
-const idsUnreserved = "the source's latest schema ids, because the controller runs an earlier release: reserve them with PUT /ids/max"
+const idsUnreserved = "the source's latest schema ids, which a node of an earlier release gives again: reserve them with PUT /ids/max"
 
 var errLocalSchemas = errors.New("this cluster has schemas of its own")
 
@@ -34,6 +34,15 @@ func (l *link) surveySchemas(s *survey) {
 	default:
 		s.add(name)
 	}
+}
+
+// checkSchemas returns an error if want is a mirror of _schemas that the registry could not serve.
+func checkSchemas(want *metadata.MirrorTopic) error {
+	if want.Name == protocol.SchemasTopic && (want.Partitions != 1 || !configs.OnlyCompacts(want.Configs)) {
+		return errors.New("the schema registry needs one partition and cleanup.policy=compact: " +
+			"to do without the source's, use --exclude-topics and kserver schema import")
+	}
+	return nil
 }
 
 // planSchemas completes want for a new mirror of _schemas, or says why the registry could not serve one.
@@ -51,9 +60,6 @@ func (l *link) planSchemas(t *serial.Task, c *catalog, returning *failback, want
 		case returning.adopt(t, local, want) != nil:
 			return errLocalSchemas
 		}
-	}
-	if want.Partitions != 1 || !configs.OnlyCompacts(want.Configs) {
-		return errors.New("the schema registry needs one partition and cleanup.policy=compact")
 	}
 	r, err := c.route(key, want.SourceID)
 	if err != nil {

@@ -152,7 +152,7 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey, due []string) (
 		}
 		local, exists := l.m.image().Topic(name)
 		_, fresh := slices.BinarySearch(s.fresh, name)
-		switch err = cmp.Or(theirs.err, err); {
+		switch err = cmp.Or(theirs.err, err, checkSchemas(&want)); {
 		case err != nil || !fresh:
 		case name == protocol.SchemasTopic:
 			err = l.planSchemas(t, c, &returning, &want)

@@ -101,14 +101,10 @@ func (m *MetadataImage) PromotedBy(l *Link) Notes { return m.Notes("link." + l.I
 
 var noteSchemaGap = note{"cluster", "link.schema.gap"}
 
-// SchemaGapRecord returns the record that keeps the ids of new schemas away from those of l's source. Its number is l's own, and
-// changes when l ends, because imports may have passed the first reservation by then.
-func (l *Link) SchemaGapRecord() Record {
-	gap := int64(binary.BigEndian.Uint32(l.ID[:])>>2) + 1
-	if l.State == operations.LinkEnded {
-		gap++
-	}
-	return noteSchemaGap.setInt(gap)
+// SchemaGapRecord returns the record that keeps the ids of new schemas away from those of l's source. Its number is new each time,
+// because an import may have passed the last reservation.
+func (m *MetadataImage) SchemaGapRecord(l *Link) Record {
+	return noteSchemaGap.setInt(1 + (int64(binary.BigEndian.Uint32(l.ID[:]))+m.Version)%(1<<30))
 }
 
 // SchemaGap returns the number from the last SchemaGapRecord, or 0; see catalog.Catalog.Linked.

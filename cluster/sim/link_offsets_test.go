@@ -247,7 +247,7 @@ func TestLinkPassesAnUnreachableBroker(t *testing.T) {
 			s.follows(group, 3, promptly)
 			s.expectNamed(fmt.Sprintf("the groups of broker %d are unknown", id))
 			s.heal()
-			s.target.expect("the broker stays named", func() string { return unless(!strings.Contains(s.notCopied(), "are unknown")) })
+			s.target.expect("the broker stays named", func() string { return unless(!strings.Contains(s.notCopied(), "groups of broker")) })
 		})
 	}
 }

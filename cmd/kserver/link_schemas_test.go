@@ -103,7 +103,7 @@ func TestSchemasThatCannotFollowAreNamed(t *testing.T) {
 	second.contains(exitOK, "link create prod --topics orders --source "+source.broker, "topic _schemas: this cluster has schemas of its own")
 	second.awaitMirrored(0)
 	own := second.idOf("bytes")
-	for _, line := range []string{"link status prod", "link promote prod --dry-run", "link failover prod"} {
+	for _, line := range []string{"link status prod", "link promote prod --dry-run", "link failover prod --topics orders"} {
 		second.contains(exitOK, line, "copy them with kserver schema import")
 	}
 	if next := second.expectReservation(); own <= 1_000_000 || next <= own+1_000_000 {
@@ -128,5 +128,29 @@ func TestMirroredSchemasGoOnlyWithAllTheirTopics(t *testing.T) {
 	if id := second.idOf("int"); id != 1 {
 		t.Errorf("the source's schema has the id %d", id)
 	}
+	second.expectReservation()
+}
+
+func TestMirroredSchemasStayForAnotherLink(t *testing.T) {
+	source, second := schemaSites(t)
+	second.run(exitOK, words("link create prod --topics orders --source "+source.broker)...)
+	second.awaitMirrored(1)
+	second.run(exitOK, words("link create other --topics users --source "+source.broker)...)
+	second.fails(exitFailed, "may need the schemas", words("topic delete _schemas")...)
+	second.contains(exitOK, "link delete prod --delete-mirrors", "promoting _schemas")
+	if id := second.idOf("int"); id != 1 {
+		t.Errorf("the source's schema has the id %d", id)
+	}
+}
+
+func TestMirroredSchemasKeepOnePartition(t *testing.T) {
+	t.Parallel()
+	source, address, _ := linkSource(t)
+	source.run(exitOK, words("topic create _schemas -c cleanup.policy=compact")...)
+	second := newSchemaSite(t)
+	second.run(exitOK, words("link create prod --topics orders --source "+address)...)
+	source.run(exitOK, words("topic alter _schemas --partitions 2")...)
+	second.awaitOutput("the schema registry needs one partition", words("link status prod")...)
+	second.run(exitOK, words("link failover prod")...)
 	second.expectReservation()
 }

@@ -37,7 +37,7 @@ type Catalog struct {
 	declared table[struct{}] // the contexts that have a CONTEXT record
 	ids      table[idRange]  // by context
 	reserved int32           // in all contexts; see Above and ReserveLostIDs
-	// linkGap names the last link for which the log has a reservation, and dueLinkGap one that needs it; see Linked.
+	// linkGap is the last gap for which the log has a reservation, and dueLinkGap one that needs it; see Linked.
 	linkGap, dueLinkGap int32
 
 	// spellings has a row, the name followed by the spelling, for each key that has a value in the log. An item that

@@ -117,7 +117,7 @@ func TestRegistrationParsesEachVersionOnce(t *testing.T) {
 
 // Wherever a request is interrupted, it fails: a search that has ended early gives no verdict.
 func TestInterruptedRequestsHaveNoResult(t *testing.T) {
-	log := []Record{{[]byte(`{"keytype":"CONFIG"}`), []byte(`{"compatibilityLevel":"FULL_TRANSITIVE"}`)}}
+	log := []Record{{Key: []byte(`{"keytype":"CONFIG"}`), Value: []byte(`{"compatibilityLevel":"FULL_TRANSITIVE"}`)}}
 	for i := 1; i <= 3; i++ {
 		log = append(log, generated("a", i, i), generated(":.c:a", i, i))
 	}
@@ -189,7 +189,7 @@ func FuzzApply(f *testing.F) {
 		}
 		fuzzing.Bounded(t, 200*uint64(len(key1)+len(value1)+len(key2)+len(value2)), func() {
 			c, log = New(), nil
-			write(Record{key1, value1}, Record{key2, value2})
+			write(Record{Key: key1, Value: value1}, Record{Key: key2, Value: value2})
 		})
 		write(c.Repairs()...)
 		for subject := range c.Subjects(":*:", WithDeleted) {

@@ -1,14 +1,14 @@
 package catalog
 
 // The source of a cluster link gives ids too, also after its last schema was copied, and records carry them here. So the first
-// new id since a link's creation or promotion reserves ids, as a restore does. Waiting for that id means that a failover needs no
+// new id since a link's creation, failover or end reserves ids, as a restore does. Waiting for that id means that a failover needs no
 // readable log, and that the reservation begins above all imports.
 
-// linkGapName is the subject of the NOOP record that names the last link for which ids were reserved.
+// linkGapName is the subject of the NOOP record that holds the last gap for which ids were reserved.
 const linkGapName = "__kserver_link_gap"
 
 // Linked returns a catalog whose plans avoid the ids of a link's source. gap is 0 if there never was a link. Otherwise it
-// identifies the link, and enlarges the reservation: two sites that have taken over from each other must not land on the same id.
+// identifies the occasion, and enlarges the reservation: two sites that have taken over from each other must not land on the same id.
 func (c *Catalog) Linked(gap int32) *Catalog {
 	if gap == 0 || gap == c.linkGap {
 		return c

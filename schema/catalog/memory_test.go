@@ -11,7 +11,7 @@ import (
 	"kserver/schema"
 )
 
-func recordOf(key, value string) Record { return Record{[]byte(key), []byte(value)} }
+func recordOf(key, value string) Record { return Record{Key: []byte(key), Value: []byte(value)} }
 
 func versionKey(subject string, version int) string {
 	return key{Type: keySchema, Subject: subject, Version: int32(version)}.String()

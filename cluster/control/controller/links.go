@@ -83,15 +83,22 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 	if err = cmp.Or(err, aclErr, stepErr); err != nil {
 		return nil, nil, err
 	}
-	promotes := slices.ContainsFunc(change.Steps, func(s metadata.MirrorStep) bool { return s.To == operations.MirrorStopping })
-	if l.Revision == 0 || promotes {
-		records = append(records, l.SchemaGapRecord())
+	if needsSchemaGap(image, change) {
+		records = append(records, image.SchemaGapRecord(l))
 	}
 	topics, refused := c.planMirrors(image, l, change.Topics)
 	if records = slices.Concat(records, acls, topics, steps); change.Write {
 		records = append(records, next.Record()) // last, because many notes may take several batches
 	}
 	return records, refused, nil
+}
+
+// needsSchemaGap reports whether a change creates a link, fails over, or ends it. A planned promotion of some topics counts only
+// for a link of an earlier release: a thousand of them would use up the ids.
+func needsSchemaGap(image *metadata.MetadataImage, change *metadata.LinkChange) bool {
+	return change.Link.Revision == 0 || slices.ContainsFunc(change.Steps, func(s metadata.MirrorStep) bool {
+		return s.To == operations.MirrorStopping && (s.Failover || change.Link.State == operations.LinkEnded || image.SchemaGap() == 0)
+	})
 }
 
 func checkNewLink(image *metadata.MetadataImage, l *metadata.Link) *protocol.Error {

@@ -55,7 +55,8 @@ func holdsRegistry(image *metadata.MetadataImage, t *metadata.Topic) bool {
 	return t.Name == protocol.SchemasTopic && len(t.Partitions) == 1 && configs.OnlyCompacts(t.Configs) && image.ServesSchemaRegistry()
 }
 
-// checkRegistryDeletion lets the registry's topic go only if it is a mere copy: a mirror that no promoted topic depends on.
+// checkRegistryDeletion lets the registry's topic go only if it is a mere copy: a mirror that no promoted topic and no other
+// link's mirror depends on.
 func checkRegistryDeletion(image *metadata.MetadataImage, t *metadata.Topic) *protocol.Error {
 	m := image.Mirror(t)
 	if m.State != operations.Mirroring {
@@ -65,7 +66,7 @@ func checkRegistryDeletion(image *metadata.MetadataImage, t *metadata.Topic) *pr
 		return errDeleteMirroredRegistry
 	}
 	for other := range image.Topics() {
-		if o := image.Mirror(other); o.SourceCluster == m.SourceCluster && o.State != operations.Mirroring {
+		if o := image.Mirror(other); o.SourceCluster == m.SourceCluster && (o.State != operations.Mirroring || o.Link != m.Link) {
 			return errDeleteMirroredRegistry
 		}
 	}

@@ -266,7 +266,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/rowsort",
+	"internal/retention", "internal/rowsort", "internal/dialect",
 	"internal/serial", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
