@@ -156,6 +156,7 @@ func (p promotion) print(w io.Writer, failover bool) error {
 		headings, columns = headings+" LAST-KNOWN-LAG ABORTED-TRANSACTIONS", 5
 		p.Note("last contact with the source: %s", knownTime(p.ContactMs, " ago"))
 		p.Note("records that the source has from the cut on are missing here; there can be more than the last known lag")
+		p.Note("topic settings: up to a minute older than the last contact; check any retention that was raised since then")
 		p.Note("group offsets: %s; consumers repeat what they have read since then", groupOffsetsAge(p.Groups, p.OffsetsMs))
 	}
 	if slices.ContainsFunc(p.Cuts, func(c mirrorCut) bool { return c.Aborted > 0 }) {

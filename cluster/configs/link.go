@@ -1,6 +1,9 @@
 package configs
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // LinkDirKey names the directory with the client properties files of cluster links.
 const LinkDirKey = "cluster.link.config.dir"
@@ -12,6 +15,13 @@ var MirroredKeys = []string{
 	"message.timestamp.after.max.ms", "message.timestamp.before.max.ms", "message.timestamp.type", "min.cleanable.dirty.ratio",
 	"min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.bytes", "segment.ms",
 }
+
+const (
+	// MirrorSettingsInterval is how often a link reads those values. A managed source may write an audit event for each topic.
+	MirrorSettingsInterval = time.Minute
+	// MirrorCompactionLag is the least min.compaction.lag.ms of a mirror. Its source may have stopped compacting since the last read.
+	MirrorCompactionLag = MirrorSettingsInterval * 3 / 2
+)
 
 // MirrorCompacted reports whether the settings of a mirror, which always have cleanup.policy, ask for compaction.
 func MirrorCompacted(settings map[string]string) bool {

@@ -2,6 +2,7 @@ package link
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,7 +21,7 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, c *catalog, 
 		s.notice("", "", "any ACLs of the source: --acls copies them")
 		return nil
 	}
-	listed, err := l.source.acls(t)
+	listed, err := l.source.acls(t, &s.omissions)
 	if err != nil {
 		return fmt.Errorf("cannot read the ACLs: %w (--acls=false does without them)", err)
 	}
@@ -71,20 +72,19 @@ func noteUncovered(listed map[acl.Binding]bool, s *survey) {
 	}
 }
 
-// noteUntranslated names the ACLs that cannot be translated. It returns the types of resources for which one of them denies.
-func noteUntranslated(listed map[acl.Binding]bool, s *survey) map[acl.Resource]bool {
-	denied := map[acl.Resource]bool{}
+// noteUntranslated names the ACLs that cannot be translated. It returns those that deny.
+func noteUntranslated(listed map[acl.Binding]bool, s *survey) (denials []acl.Binding) {
 	for _, b := range slices.SortedFunc(maps.Keys(listed), acl.Binding.Compare) {
 		switch reason := untranslatable(&b); {
 		case reason == "":
 		case b.Permission == acl.Deny:
-			denied[b.Resource] = true
+			denials, s.aclsDiffer = append(denials, b), true
 			s.notice("", "", describeACL(&b)+": "+reason+"; replace it at the source, or copy the permissions yourself")
 		default:
 			s.notice("", "", describeACL(&b)+": "+reason+"; add ACLs here for the users and names that it means")
 		}
 	}
-	return denied
+	return denials
 }
 
 func describeACL(b *acl.Binding) string {
@@ -155,8 +155,8 @@ func (l *link) concerns(b *acl.Binding, mirrored, local []string) bool {
 
 // withhold moves the changes that an operator must decide to the notices. The source's administrators get no permission on this
 // cluster. And once an application has moved here, taking its permissions away at the source must not lock it out.
-// untranslated has the types of resources for which a denial has no effect here.
-func (l *link) withhold(changes []metadata.ACLChange, untranslated map[acl.Resource]bool, s *survey) []metadata.ACLChange {
+// untranslated holds the denials that have no effect here.
+func (l *link) withhold(changes []metadata.ACLChange, untranslated []acl.Binding, s *survey) []metadata.ACLChange {
 	var moved []string
 	image := l.m.image()
 	// A missing denial must keep everything from widening, and a permission that stays must keep the denials that narrow it.
@@ -175,8 +175,9 @@ func (l *link) withhold(changes []metadata.ACLChange, untranslated map[acl.Resou
 		switch shared := len(moved) > 0 && (c.Resource != acl.Topic || covers(&c.Binding, moved)); {
 		case !forClients && c.Operation != acl.IdempotentWrite:
 			what += ": add it here if it is needed"
-		case !restricts(c) && untranslated[c.Resource]:
-			what, s.aclsDiffer = what+": a denial that cannot be translated may narrow it", true
+		case !restricts(c) && slices.ContainsFunc(untranslated, func(d acl.Binding) bool { return mayNarrow(&d, &c.Binding) }):
+			s.fault("", "", errors.New(what+": a denial that cannot be translated may narrow it; replace that, or make this change yourself"))
+			return true
 		case restricts(c) && shared || !restricts(c) && (undenied[c.Resource] || c.Remove && unrevoked[c.Resource]):
 			undenied[c.Resource], unrevoked[c.Resource] = undenied[c.Resource] || !c.Remove, true
 			what, s.aclsDiffer = what+": applications have moved here, so make the change yourself if it is meant for them too", true

@@ -82,7 +82,7 @@ func (f *fetcher) seek(t *serial.Task, e *feed, first int64) error {
 	})
 	e.p.history = e.p.history.Merge(metadata.MirrorHistory{FirstEnd: e.firstEnd, OvertakenAt: e.overtakenAt})
 	if e.p.wasShort = e.wasShort; f.follower {
-		e.skipDeleted = false // it may be silent because it lags
+		e.gapless, e.skipDeleted = true, false // it may be silent because it lags
 	} else {
 		e.originEnd = e.end
 	}

@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/engine/producer"
 	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
 )
@@ -48,6 +49,10 @@ type cursor struct {
 	// sparse means that gaps are accepted without compaction. doubted is the offset after the last that was missing once.
 	sparse  bool
 	doubted int64
+	// unproven holds the open transactions whose first batch must still be found at the source before a gap is accepted.
+	unproven []producer.Info
+	// gapless means that no gap is accepted, because a follower sends the batches.
+	gapless bool
 	// safeUntilMs is the time until which the source has all tombstones and markers that the mirror lacks.
 	safeUntilMs int64
 	// withheld is the source's end when it began to send nothing although it has more.
@@ -61,8 +66,11 @@ type cursor struct {
 
 // offset returns the offset to fetch.
 func (c *cursor) offset() int64 {
-	if c.last != nil {
+	switch {
+	case c.last != nil:
 		return c.next - 1
+	case len(c.unproven) > 0:
+		return max(c.unproven[0].CurrentTxnStartOffset, c.start)
 	}
 	return c.next
 }
@@ -112,6 +120,9 @@ func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error
 		}
 		return c.take(g, batches, nowMs)
 	}
+	if len(c.unproven) > 0 {
+		return c.proveTxn(first)
+	}
 	if err := c.skipTo(g, min(c.next, first.BaseOffset())); err != nil {
 		return err
 	}
@@ -141,7 +152,7 @@ func (c *cursor) compareLast(theirs recordbatch.Batch) error {
 		if err := c.compareRecords(theirs); err != nil {
 			return err
 		}
-		equal, certain = c.rebuilds, true
+		equal, certain = c.rebuilds, !c.wasShort // a producer may have sent that one record again
 	}
 	if c.unverified = !certain; !equal || (!certain && c.wasShort) {
 		return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
@@ -225,11 +236,13 @@ func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
 	switch gap := b.BaseOffset() > next; {
 	case b.BaseOffset() < next || gap && b.BaseOffset() >= c.end: // the checksum does not cover the offset
 		return errMisplaced(b, next)
+	case gap && c.gapless:
+		return errFollowerGap
 	case gap && !c.compacted && !c.sparse:
 		return errGap
 	case (gap || thinned(b)) && (c.compacted || c.sparse):
-		explained := c.compacted || (b.IsTransactional() && !thinned(b))
-		c.unverified = c.unverified || !explained
+		beginsTxn := b.BaseOffset() == next+1 && b.IsTransactional() && !thinned(b)
+		c.unverified = c.unverified || !(c.compacted || beginsTxn)
 		return c.admitCompaction(next, nowMs)
 	}
 	return nil
@@ -244,11 +257,21 @@ var (
 )
 
 // doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was compacted once, or the source is
-// Redpanda, which begins each transaction with an offset that it never sends. Rule 4 ensures that a gap hides no marker, unless
-// delete.retention.ms was shorter in the meantime.
+// Redpanda, which begins each transaction with an offset that it never sends. Compaction removes a marker only after all records
+// of its transaction, so the gap ends no transaction whose first batch is still there.
 func (c *cursor) doubtGap() {
-	c.sparse, c.doubted = c.doubted == c.next+1, c.next+1
-	c.unverified = c.unverified || (c.sparse && c.log.Log().FirstOpenTxnOffset() < c.next)
+	if c.sparse, c.doubted = c.doubted == c.next+1, c.next+1; c.sparse && !c.skipDeleted {
+		c.unproven = c.log.Log().OpenTxns()
+	}
+}
+
+// proveTxn takes the source's response for the first offset of an open transaction.
+func (c *cursor) proveTxn(b recordbatch.Batch) error {
+	if b.BaseOffset() > c.offset() || b.Count() == 0 || b.ProducerID() != c.unproven[0].ProducerID {
+		return stopf("the source leaves out offset %d, which may end an open transaction"+skipAdvice, c.next)
+	}
+	c.unproven = c.unproven[1:]
+	return nil
 }
 
 func (c *cursor) admitCompaction(offset, nowMs int64) error {

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +17,8 @@ type feed struct {
 	origin
 	// originStart and originEnd are the offsets that the origin has reported.
 	originStart, originEnd int64
+	// confirmedMs is when the leader has last given the end, if the origin is a follower.
+	confirmedMs int64
 	// stable is the source's last stable offset. All markers for the transactions that begin before ended should be in the mirror.
 	stable, ended int64
 	cursor
@@ -82,7 +85,7 @@ func (e *feed) report(sentMs int64) {
 		if p.wasShort = false; e.next >= e.end {
 			p.history.CaughtUp = 1
 		}
-		p.saw(sighting{e.end, sentMs})
+		p.saw(sighting{e.end, cmp.Or(e.confirmedMs, sentMs)})
 	}
 	if e.last == nil && !p.final() && (e.grew || e.next >= e.end) {
 		p.problem = nil

@@ -55,8 +55,6 @@ type fetcher struct {
 	buffer  peer.Buffer
 	size    int
 	turn    throttle.Turn
-	// confirmed is the time of the last confirmStarts.
-	confirmed time.Time
 	// fruitless spaces out the fetches that bring nothing. A faulty source must not keep a core busy.
 	fruitless clock.Backoff
 }
@@ -85,8 +83,9 @@ func (f *fetcher) run(t *serial.Task) {
 		arrived := f.prepare(t)
 		f.awaitReplicas(t)
 		f.release()
-		if f.add(arrived); len(f.feeds) > 0 {
-			f.confirmStarts(t)
+		f.add(arrived)
+		f.confirm(t)
+		if f.release(); len(f.feeds) > 0 {
 			f.fetch(t)
 		}
 		for f.release(); f.l.rate.Until(f.turn, f.l.m.now()) > 0; {
@@ -167,7 +166,11 @@ func (f *fetcher) fetch(t *serial.Task) {
 	req := &peer.BufferedRequest{Request: f.request(size, sentMs), Buffer: &f.buffer}
 	var informative bool
 	var code int16
-	_, err := f.l.source.exchange(t, f.on, req, fetchTimeout, func(r kmsg.Response) {
+	timeout := fetchTimeout
+	if f.follower { // the leader can serve instead
+		timeout = askTimeout
+	}
+	_, err := f.l.source.exchange(t, f.on, req, timeout, func(r kmsg.Response) {
 		resp := r.(*kmsg.FetchResponse)
 		if code, informative = resp.ErrorCode, resp.ErrorCode == 0 && (resp.ThrottleMillis <= 0 || len(resp.Topics) > 0); informative {
 			bytes = f.store(resp, req.Connection, size)

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,11 +12,17 @@ import (
 )
 
 // With client.rack, the source's leader may send a partition to a follower in that rack (KIP-392). A follower only supplies records.
-// Its end may be older than the leader's and its start later, so it proves no loss and no deletion: whatever goes wrong there, the
-// partition returns to the leader, which decides.
+// It may be cut off, or have deleted or lost records, so the start and the end come from the leader. At a gap, or whatever else
+// goes wrong, the partition returns to the leader, which decides.
 
-// leaderPause is how long a partition reads from the leader after it has left a follower.
-const leaderPause = 30 * time.Second
+const (
+	// leaderPause is how long a partition reads from the leader after it has left a follower.
+	leaderPause = 30 * time.Second
+	// confirmInterval is how often the leader is asked meanwhile. It keeps the last contact as recent as an idle fetch does.
+	confirmInterval = maxFetchWait
+)
+
+var errFollowerGap = errors.New("the follower lacks an offset")
 
 // origin is the broker from which a partition is read.
 type origin struct {
@@ -30,9 +37,9 @@ type redirect int32
 
 func (r redirect) Error() string { return fmt.Sprintf("the source prefers broker %d", int32(r)) }
 
-// chooseOrigin gives p a route. A follower outside the ISR would report an old end for ever.
-func (l *link) chooseOrigin(p *partition, r route, inSync []int32) {
-	if p.follower != metadata.NoLeader && (r != p.route || !slices.Contains(inSync, p.follower)) {
+// chooseOrigin gives p a route.
+func (l *link) chooseOrigin(p *partition, r route) {
+	if p.follower != metadata.NoLeader && r != p.route {
 		l.leaveFollower(p)
 	}
 	switch p.route = r; {
@@ -47,22 +54,29 @@ func (l *link) chooseOrigin(p *partition, r route, inSync []int32) {
 
 func (l *link) leaveFollower(p *partition) { p.follower, p.leftFollower = metadata.NoLeader, l.m.now() }
 
-// confirmStarts asks the leaders about the records that a follower has deleted.
-func (f *fetcher) confirmStarts(t *serial.Task) {
-	if !f.follower || f.l.m.now().Sub(f.confirmed).Abs() < refreshInterval {
+// confirm asks the leaders for the ends of a follower's partitions, and for the starts that the follower has raised.
+func (f *fetcher) confirm(t *serial.Task) {
+	nowMs := f.l.m.nowMs()
+	due := func(e *feed) bool { return nowMs < e.confirmedMs || nowMs >= inMs(e.confirmedMs, confirmInterval) }
+	if !f.follower || !slices.ContainsFunc(f.feeds, due) {
 		return
 	}
-	var routes []route
+	var all, trimmed []route
 	for _, e := range f.feeds {
-		if e.originStart > e.start {
-			routes = append(routes, e.route)
+		if all = append(all, e.route); e.originStart > e.start {
+			trimmed = append(trimmed, e.route)
 		}
 	}
-	starts := f.l.source.listOffsets(t, f.on.class, routes, replica.EarliestTimestamp)
+	ends := f.l.source.listOffsets(t, f.on.class, all, replica.LatestTimestamp)
+	starts := f.l.source.listOffsets(t, f.on.class, trimmed, replica.EarliestTimestamp)
 	for _, e := range f.feeds {
+		if end, err := ends.get(e.route.Partition); err != nil {
+			e.err = err
+		} else {
+			e.end, e.confirmedMs = max(e.end, end), nowMs
+		}
 		if start, err := starts.get(e.route.Partition); err == nil {
 			e.start = max(e.start, start)
 		}
 	}
-	f.confirmed = f.l.m.now()
 }

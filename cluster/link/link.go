@@ -22,8 +22,6 @@ const (
 	tick = 100 * time.Millisecond
 	// refreshInterval is the shortest time between two reads of the source's topics, ACLs and groups.
 	refreshInterval = 5 * time.Second
-	// settingsInterval is that for the settings of the mirrors. A managed source may write an audit event for each topic.
-	settingsInterval = time.Minute
 )
 
 // link is this broker's part of one link.
@@ -193,11 +191,9 @@ func (l *link) reroute(p *partition, c *catalog) {
 	} else if p.misses++; p.misses < proof {
 		r, err = route{}, errors.New("a broker of the source does not show the partition, or shows a former leader")
 	}
-	var inSync []int32
-	if err == nil {
-		p.sourceEpoch, inSync = r.epoch, c.topics[r.Topic].inSync[r.Index]
+	if l.chooseOrigin(p, r); err == nil {
+		p.sourceEpoch = r.epoch
 	}
-	l.chooseOrigin(p, r, inSync)
 	switch {
 	case p.fetching || !p.copies(): // a fetcher notices a new route
 	case err != nil:

@@ -9,10 +9,12 @@ import (
 	"kserver/internal/lazy"
 	"kserver/internal/serial"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 	"kserver/security/acl"
 )
 
-func (s *source) acls(t *serial.Task) (map[acl.Binding]bool, error) {
+// acls lists the source's ACLs in Kafka's form, and adds to o those that it has changed for that.
+func (s *source) acls(t *serial.Task, o *omissions) (map[acl.Binding]bool, error) {
 	resp, err := askAny[*kmsg.DescribeACLsResponse](t, s, "metadata", func() kmsg.Request {
 		return &kmsg.DescribeACLsRequest{
 			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
@@ -28,10 +30,14 @@ func (s *source) acls(t *serial.Task) (map[acl.Binding]bool, error) {
 	listed := map[acl.Binding]bool{}
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
-			listed[translateACL(acl.Binding{
+			theirs := acl.Binding{
 				Resource: acl.Resource(r.ResourceType), Name: r.ResourceName, Pattern: acl.Pattern(r.ResourcePatternType),
 				Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
-			})] = true
+			}
+			b := translateACL(theirs)
+			if listed[b] = true; b != theirs && b.Resource != acl.Cluster {
+				o.unselected.Add(operations.Reason{Reason: describeACL(&theirs) + ": it counts without its backslashes, as on Aiven"})
+			}
 		}
 	}
 	return listed, refusal(resp.ErrorCode, "Describe on the cluster")
@@ -40,7 +46,9 @@ func (s *source) acls(t *serial.Task) (map[acl.Binding]bool, error) {
 // Aiven's authorizer matches regular expressions, and lists them as if they were names.
 var (
 	escapes     = lazy.Regexp(`\\([-.])`)
-	expressions = lazy.Regexp(`\.[*+]|\(\.\)|\\[dw]\b|\[.+\]`)
+	expressions = lazy.Regexp(`\.[*+{]|\(\.\)|\\[dwS][*+]|\[.+\]`)
+	topicName   = lazy.Regexp(`^([\w.-]+|\*)$`)
+	plainStart  = lazy.Regexp(`^[\w-]*`)
 )
 
 // translateACL returns an ACL of any source in Kafka's form, as far as it has one.
@@ -61,8 +69,21 @@ func untranslatable(b *acl.Binding) string {
 	switch {
 	case !strings.HasPrefix(b.Principal, "User:"):
 		return "this cluster knows only users, and no roles or groups of them"
-	case expressions().MatchString(b.Principal) || expressions().MatchString(b.Name):
+	case expressions().MatchString(b.Principal), expressions().MatchString(b.Name), b.Resource == acl.Topic && !topicName().MatchString(b.Name):
 		return "it seems to have a regular expression, which is plain text here"
 	}
 	return ""
+}
+
+// mayNarrow reports whether a denial that is untranslatable may apply to a user and a name that a permission allows.
+func mayNarrow(denial, allowed *acl.Binding) bool {
+	const everyone = "User:" + acl.Wildcard
+	oneUser := denial.Principal != everyone && untranslatable(&acl.Binding{Principal: denial.Principal}) == ""
+	if denial.Resource != allowed.Resource || (oneUser && allowed.Principal != denial.Principal && allowed.Principal != everyone) {
+		return false
+	}
+	start := plainStart().FindString(denial.Name)
+	start = start[:max(0, len(start)-1)] // a quantifier may follow the last character
+	return allowed.Name == acl.Wildcard || strings.HasPrefix(allowed.Name, start) ||
+		(allowed.Pattern == acl.Prefixed && strings.HasPrefix(start, allowed.Name))
 }

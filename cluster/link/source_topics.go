@@ -44,7 +44,6 @@ type sourceTopic struct {
 	err      error
 	replicas int
 	leaders  []leader // by partition
-	inSync   [][]int32
 }
 
 // leader is the leader of a source partition. Its epoch may be -1.
@@ -113,7 +112,6 @@ func topicIn(t *kmsg.MetadataResponseTopic, version int16, permissions bool) *so
 		topic.err = errTopicGone
 	}
 	topic.leaders = slices.Repeat([]leader{{metadata.NoLeader, -1}}, len(t.Partitions))
-	topic.inSync = make([][]int32, len(t.Partitions))
 	for _, p := range t.Partitions {
 		if p.Partition < 0 || int(p.Partition) >= len(topic.leaders) {
 			return &sourceTopic{err: errors.New("the source lists its partitions with a gap")}
@@ -122,7 +120,6 @@ func topicIn(t *kmsg.MetadataResponseTopic, version int16, permissions bool) *so
 			p.LeaderEpoch = -1
 		}
 		topic.leaders[p.Partition], topic.replicas = leader{p.Leader, p.LeaderEpoch}, max(topic.replicas, len(p.Replicas))
-		topic.inSync[p.Partition] = p.ISR
 	}
 	return topic
 }

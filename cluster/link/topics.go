@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -51,7 +52,7 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 	if aclErr != nil && !validateOnly { // a trial goes on, to find all missing permissions
 		return s, aclErr
 	}
-	all, due := began.Sub(described).Abs() >= settingsInterval, s.mirrored
+	all, due := began.Sub(described).Abs() >= configs.MirrorSettingsInterval, s.mirrored
 	if !all {
 		due = l.changedTopics(c, &s)
 	}
@@ -168,7 +169,7 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey, due []string) (
 	return wanted, nil
 }
 
-// changedTopics returns the topics that cannot wait for settingsInterval: they are new, have new partitions, or had a fault.
+// changedTopics returns the topics that cannot wait for the next comparison of all: they are new, have grown, or had a fault.
 func (l *link) changedTopics(c *catalog, s *survey) []string {
 	faulty := map[string]bool{}
 	for _, r := range l.sync.topics.faults {

@@ -195,7 +195,9 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	cfg.Log.RetentionHeldUntil = p.retentionHeldUntil(image, t, cfg.Log.RetentionMs)
 	p.cfg.Minimum.Load().Raise(&cfg.Log, t.Configs)
 	mirror := image.Mirror(t)
-	cfg.Log.Mirror = mirror.ReadOnly()
+	if cfg.Log.Mirror = mirror.ReadOnly(); cfg.Log.Mirror {
+		cfg.Log.MinCompactionLagMs = max(cfg.Log.MinCompactionLagMs, configs.MirrorCompactionLag.Milliseconds())
+	}
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
 		Schemas: cfg.Schemas, Image: image, Delta: d, RestoredEnds: image.RestoredEnds(t.ID), Mirror: mirror, Cuts: image.Cuts(t),

@@ -202,6 +202,23 @@ func TestLinkPassesALeaderlessSource(t *testing.T) {
 	})
 }
 
+// Each batch uses up the rate for twice as long as a stall lasts.
+func TestLinkWaitsForARateLimitedMirror(t *testing.T) {
+	t.Parallel()
+	var s secondSite
+	s.prepare = func(_, _ *shape) { s.settings.Rate = 100 }
+	s.run(t, func() {
+		s.follows("a", 1, 30*time.Second)
+		w := s.source
+		for range 4 {
+			w.call(4, clientPort, produceRequest(s.unread, w.batch(recordbatch.BuilderConfig{}, nil, make([]byte, 3000)), nil))
+		}
+		s.commit("a", 2)
+		s.keeps("a", 1, time.Minute)
+		s.expectCopy("a", 2, time.Minute)
+	})
+}
+
 func TestLinkPassesALeaderlessMirror(t *testing.T) {
 	t.Parallel()
 	s := secondSite{prepare: func(_, target *shape) { singleReplicas(target) }}

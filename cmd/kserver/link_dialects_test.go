@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -256,6 +257,50 @@ func TestRebuiltBatchWithAnotherRecord(t *testing.T) {
 	u.prints("a\n", words("consume orders -e")...)
 }
 
+// While the link was interrupted, the source has aborted a transaction, and a compaction has removed it with its marker.
+func TestGapThatEndsATransaction(t *testing.T) {
+	t.Parallel()
+	s, u := linkOddSource(t, "delete")
+	s.change(func() {
+		s.producer = &recordbatch.Producer{ID: 7}
+		s.add(1, "aborted")
+		s.producer = nil
+		s.add(2, "b")
+	})
+	u.awaitMirrored(3)
+	s.change(func() {
+		s.afterFetch = func() {
+			s.batches, s.producer = slices.Delete(s.batches, 1, 2), &recordbatch.Producer{ID: 7, BaseSequence: 1}
+			s.add(4, "committed")
+		}
+	})
+	u.awaitOutput("leaves out offset 3, which may end an open transaction", words("link status prod")...)
+}
+
+// The source has stopped compacting, which the link learns only later.
+func TestMirrorCompactsNoYoungRecord(t *testing.T) {
+	t.Parallel()
+	source := imitate(t, func(x exchange) { x.describe("cleanup.policy", "compact", 0) })
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("log.cleaner.backoff.ms", "10"))}}
+	const eager = " -c segment.ms=1 -c min.cleanable.dirty.ratio=0"
+	source.real.run(exitOK, words("topic create orders"+eager)...)
+	u.run(exitOK, words("topic create local -c cleanup.policy=compact"+eager)...)
+	u.run(exitOK, "link", "create", "prod", "--topics", "orders", "--source", source.leader.String())
+	for i, value := range words("a b c") {
+		source.real.run(exitOK, words("produce orders -k k -v "+value)...)
+		u.awaitMirrored(int64(i + 1))
+	}
+	for range 2 { // the cleaner has had its turn for the mirror
+		u.run(exitOK, words("produce local -k k -v old")...)
+		testkit.Slow.WaitFor(t, "a compaction", func() bool {
+			u.run(exitOK, words("produce local -k k -v new")...)
+			records, _ := u.run(exitOK, words("consume local -e")...)
+			return !strings.Contains(records, "old")
+		})
+	}
+	u.prints("a\nb\nc\n", words("consume orders -e")...)
+}
+
 func TestLinkNamesAMarkerThatIsNeverSent(t *testing.T) {
 	t.Parallel()
 	source, u := imitate(t, func(x exchange) { x.fetched(hiding(recordbatch.Batch.IsControl)) }), linkTarget(t)
@@ -283,7 +328,8 @@ func TestLinkNamesACLsWithoutATranslation(t *testing.T) {
 	if listed, _ := u.run(exitOK, words("acl list -o json")...); strings.Contains(listed, "User:*") {
 		t.Errorf("guests may read the secrets: %s", listed)
 	}
-	create("orders", aiven, `User:etl\-(.*) READ`, `orders\.(.*)\.eu: it seems`)
+	u.contains(exitFailed, "link promote secrets", "may narrow it")
+	create("orders", aiven, `User:shop\-app READ on LITERAL TOPIC orders: it counts without`, `User:etl\-(.*) READ`, `orders\.(.*)\.eu: it seems`)
 	create("users", listing("allow RedpandaRole:readers read literal topic users"), "RedpandaRole:readers READ", "knows only users")
 }
 

@@ -12,31 +12,32 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
+	"kserver/protocol/recordbatch"
 )
 
 // rackSite is an imitation whose leader sends the readers of the rack b to its follower.
 type rackSite struct {
 	*imitation
 	// lags makes the follower claim that it has nothing, and trimmed that it has deleted two records.
-	lags, trimmed, leftISR   atomic.Bool
-	fromLeader, fromFollower atomic.Int64 // the bytes of records
-	lastFetch                atomic.Pointer[exchange]
+	// damaged makes it leave out the record c.
+	lags, trimmed, damaged, cutOff atomic.Bool
+	fromLeader, fromFollower       atomic.Int64 // the bytes of records
+	lastFetch                      atomic.Pointer[exchange]
 }
 
 func (s *rackSite) edit(x exchange) {
 	const followerID = 77
 	if resp, ok := x.resp.(*kmsg.MetadataResponse); ok {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: followerID, Host: "127.0.0.1", Port: int32(s.follower.Port)})
-		for i := 0; i < len(resp.Topics) && !s.leftISR.Load(); i++ {
-			resp.Topics[i].Partitions[0].ISR = append(resp.Topics[i].Partitions[0].ISR, followerID)
-		}
 	}
 	x.fetched(func(p *kmsg.FetchResponseTopicPartition) {
 		switch s.lastFetch.Store(&x); {
-		case x.follower && s.leftISR.Load():
+		case x.follower && s.cutOff.Load():
 			p.RecordBatches, p.HighWatermark = nil, 2
 		case x.follower && s.lags.Load():
 			p.RecordBatches, p.HighWatermark = nil, 0
+		case x.follower && s.damaged.Load():
+			hiding(func(b recordbatch.Batch) bool { return b.BaseOffset() == 2 })(p)
 		case x.follower && s.trimmed.Load():
 			p.LogStartOffset = 2
 		case x.follower:
@@ -95,17 +96,19 @@ func TestLinkFollowsTheLeadersStart(t *testing.T) {
 func TestLinkDoesNotBelieveAFollower(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(*rackSite){
-		"that lags":         func(s *rackSite) { s.lags.Store(true); s.disconnect() },
-		"outside the ISR":   func(s *rackSite) { s.leftISR.Store(true) },
-		"whose end returns": func(s *rackSite) { s.lags.Store(true) },
+		"that lags":           func(s *rackSite) { s.lags.Store(true); s.disconnect() },
+		"that is cut off":     func(s *rackSite) { s.cutOff.Store(true) },
+		"that lacks a record": func(s *rackSite) { s.damaged.Store(true) },
+		"whose end returns":   func(s *rackSite) { s.lags.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, u := linkInRack(t, "")
 			fault(s)
 			s.real.run(exitOK, words("produce orders -k j -v c")...)
-			u.awaitMirrored(3)
-			u.prints("a\nb\nc\n", words("consume orders -e")...)
+			s.real.run(exitOK, words("produce orders -k i -v d")...)
+			u.awaitMirrored(4)
+			u.prints("a\nb\nc\nd\n", words("consume orders -e")...)
 			if status, _ := u.run(exitOK, words("link status prod")...); strings.Contains(status, "unverified") {
 				t.Error(status)
 			}
