@@ -106,7 +106,7 @@ func (h *hungDir) recreate(old *Log, id [16]byte) (l *Log) {
 	return l
 }
 
-// No deletion takes long enough to count as hung. The clock stands still during the last, so a caller that waits for it never returns.
+// No deletion takes long enough to count as hung. No time passes during the last, so a caller that waits for it never returns.
 func TestSlowDirIsNotAwaitedForEachDeletion(t *testing.T) {
 	h := newHungDir(t)
 	h.frozen.Store(false)

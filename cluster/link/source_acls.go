@@ -66,10 +66,11 @@ func translateACL(b acl.Binding) acl.Binding {
 
 // untranslatable says why an ACL may mean more at the source than it does here, or returns "".
 func untranslatable(b *acl.Binding) string {
+	noTopicHasIt := b.Resource == acl.Topic && !topicName().MatchString(b.Name)
 	switch {
 	case !strings.HasPrefix(b.Principal, "User:"):
 		return "this cluster knows only users, and no roles or groups of them"
-	case expressions().MatchString(b.Principal), expressions().MatchString(b.Name), b.Resource == acl.Topic && !topicName().MatchString(b.Name):
+	case noTopicHasIt || expressions().MatchString(b.Principal) || expressions().MatchString(b.Name):
 		return "it seems to have a regular expression, which is plain text here"
 	}
 	return ""

@@ -329,7 +329,8 @@ func TestLinkNamesACLsWithoutATranslation(t *testing.T) {
 		t.Errorf("guests may read the secrets: %s", listed)
 	}
 	u.contains(exitFailed, "link promote secrets", "may narrow it")
-	create("orders", aiven, `User:shop\-app READ on LITERAL TOPIC orders: it counts without`, `User:etl\-(.*) READ`, `orders\.(.*)\.eu: it seems`)
+	create("orders", aiven, `User:shop\-app READ on LITERAL TOPIC orders: it counts without`,
+		`User:etl\-(.*) READ`, `orders\.(.*)\.eu: it seems`)
 	create("users", listing("allow RedpandaRole:readers read literal topic users"), "RedpandaRole:readers READ", "knows only users")
 }
 

@@ -103,7 +103,8 @@ func TestLinkNamesWhatFollowsAnEarlyPromotion(t *testing.T) {
 
 func TestLinkFromASourceWithFewACLs(t *testing.T) {
 	t.Parallel()
-	source, u := imitate(t, listing("allow User:app read prefixed topic e-pii", "allow User:shop read prefixed topic e-or")), authorizingTarget(t)
+	source := imitate(t, listing("allow User:app read prefixed topic e-pii", "allow User:shop read prefixed topic e-or"))
+	u := authorizingTarget(t)
 	for _, topic := range words("e-open e-orders") {
 		source.real.run(exitOK, "topic", "create", topic)
 	}
