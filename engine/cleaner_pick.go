@@ -87,7 +87,7 @@ func (c *logCleaner) working(l *Log) bool {
 // maxCompactionDelay.
 //
 // The range ends at a segment boundary. It excludes offsets from the last stable offset on, the active
-// segment, and segments with a record newer than min.compaction.lag.ms.
+// segment, and segments with a record newer than min.compaction.lag.ms or LogConfig.CompactionDelayMs.
 func (l *Log) toClean(now int64, expired bool) (t logToClean, err error) {
 	t = logToClean{log: l, aborts: l.cleanAborts.Load()}
 	cfg := l.cfg.Load()
@@ -111,6 +111,10 @@ func (l *Log) toClean(now int64, expired bool) (t logToClean, err error) {
 			continue
 		}
 		if s.Base >= upTo {
+			break
+		}
+		if cfg.CompactionDelayMs > 0 && segments[i+1].FirstWrite() > now-cfg.CompactionDelayMs {
+			upTo = s.Base
 			break
 		}
 		if cfg.MinCompactionLagMs > 0 {

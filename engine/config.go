@@ -274,6 +274,8 @@ type LogConfig struct {
 	RetentionHeldUntil int64
 	// Mirror limits retention to the records that another cluster has deleted; see Log.SetSourceStart.
 	Mirror bool
+	// CompactionDelayMs is like MinCompactionLagMs, but counts from the time at which a segment was written, not from its timestamps.
+	CompactionDelayMs int64
 
 	// Tiered (remote.storage.enable) lets the log start below its first segment. The local limits apply
 	// only then, and only to uploaded segments; a negative value is no limit.

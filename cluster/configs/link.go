@@ -19,8 +19,9 @@ var MirroredKeys = []string{
 const (
 	// MirrorSettingsInterval is how often a link reads those values. A managed source may write an audit event for each topic.
 	MirrorSettingsInterval = time.Minute
-	// MirrorCompactionLag is the least min.compaction.lag.ms of a mirror. Its source may have stopped compacting since the last read.
-	MirrorCompactionLag = MirrorSettingsInterval * 3 / 2
+	// MirrorCompactionDelay is how long a mirror leaves new records uncompacted. Its source may have stopped compacting
+	// since the last read.
+	MirrorCompactionDelay = MirrorSettingsInterval * 3 / 2
 )
 
 // MirrorCompacted reports whether the settings of a mirror, which always have cleanup.policy, ask for compaction.

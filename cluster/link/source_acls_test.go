@@ -28,6 +28,9 @@ func TestWhatAnUntranslatableDenialMayNarrow(t *testing.T) {
 	if !mayNarrow(on("guest(.*)", "orders"), on("bob", "orders")) {
 		t.Error("a pattern of users narrows nothing")
 	}
+	if !mayNarrow(on("ann", "us)-pii"), on("ann", "eu-pii")) {
+		t.Error("a part of an alternation narrows only its own names")
+	}
 	for _, plain := range []*acl.Binding{on(`CN=*.example.com,O=A (US)\, Inc.`, "a.b_c-d"), on(`CORP\dave`, "*")} {
 		if reason := untranslatable(plain); reason != "" {
 			t.Errorf("%v: %s", plain, reason)

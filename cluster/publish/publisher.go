@@ -196,7 +196,7 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	p.cfg.Minimum.Load().Raise(&cfg.Log, t.Configs)
 	mirror := image.Mirror(t)
 	if cfg.Log.Mirror = mirror.ReadOnly(); cfg.Log.Mirror {
-		cfg.Log.MinCompactionLagMs = max(cfg.Log.MinCompactionLagMs, configs.MirrorCompactionLag.Milliseconds())
+		cfg.Log.CompactionDelayMs = configs.MirrorCompactionDelay.Milliseconds()
 	}
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,

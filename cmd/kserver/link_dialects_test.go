@@ -277,7 +277,7 @@ func TestGapThatEndsATransaction(t *testing.T) {
 	u.awaitOutput("leaves out offset 3, which may end an open transaction", words("link status prod")...)
 }
 
-// The source has stopped compacting, which the link learns only later.
+// The source has stopped compacting, which the link learns only later. The records have old timestamps.
 func TestMirrorCompactsNoYoungRecord(t *testing.T) {
 	t.Parallel()
 	source := imitate(t, func(x exchange) { x.describe("cleanup.policy", "compact", 0) })
@@ -287,7 +287,8 @@ func TestMirrorCompactsNoYoungRecord(t *testing.T) {
 	u.run(exitOK, words("topic create local -c cleanup.policy=compact"+eager)...)
 	u.run(exitOK, "link", "create", "prod", "--topics", "orders", "--source", source.leader.String())
 	for i, value := range words("a b c") {
-		source.real.run(exitOK, words("produce orders -k k -v "+value)...)
+		record := fmt.Sprintf(`{"key":"k","value":%q,"timestamp":%d}`, value, time.Now().Add(time.Duration(i-10)*time.Minute).UnixMilli())
+		source.real.run(exitOK, "produce", "orders", "-i", "json", "--file", u.file(record+"\n"))
 		u.awaitMirrored(int64(i + 1))
 	}
 	for range 2 { // the cleaner has had its turn for the mirror
