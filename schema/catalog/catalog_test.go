@@ -201,7 +201,7 @@ func FuzzApply(f *testing.F) {
 			}
 		}
 		if repairs := c.Repairs(); len(repairs) > 0 {
-			t.Fatalf("repairs are left: %s", repairs)
+			t.Fatalf("repairs are left: %q", repairs)
 		}
 		if got, want := dump(load(compact(log))), dump(c); got != want {
 			t.Fatalf("compaction changes the state from\n%s\nto\n%s", want, got)

@@ -522,7 +522,7 @@ func TestForeignRecords(t *testing.T) {
 			t.Errorf("%+v\n%s", stats, logged)
 		}
 		log.Compact(log.End())
-		if records := fmt.Sprintf("%s", log.Records()); strings.Contains(records, "MODE") {
+		if records := fmt.Sprintf("%q", log.Records()); strings.Contains(records, "MODE") {
 			t.Errorf("the deleted mode has come back: %s", records)
 		}
 	})
