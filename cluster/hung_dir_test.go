@@ -223,11 +223,13 @@ func TestCoordinatorLoadOutlastsAHungWrite(t *testing.T) {
 	disk, nodes, cl := startWithFreezable(t)
 	createIn(t, nodes, cl, "/b", "t", 1)
 	writeVia(t, nodes[0], "t")
+	stopBroker(t, nodes[2]) // a replica that caught up would take over from the stalled one
+	nodes[2] = nil
 	thaw := disk.freeze()
 	defer thaw()
 	cl.Produce(t.Context(), &kgo.Record{Topic: "t"}, nil)
 	waitFor(t, "the stall", func() bool { return nodes[0].logs.Dirs()[1].Stalled })
-	for _, replicas := range [][]int32{{1, 2}, {1}} { // a new leader epoch during the write
+	for _, replicas := range [][]int32{{1, 3}, {1}} { // a new leader epoch during the write
 		assignment := kadm.AlterPartitionAssignmentsReq{"t": {0: replicas}}
 		if _, err := kadm.NewClient(cl).AlterPartitionAssignments(testContext(t), assignment); err != nil {
 			t.Fatal(err)

@@ -56,6 +56,16 @@ func TestLostSchemaIDsAreNotGivenAgain(t *testing.T) {
 			t.Fatalf("%s has the id %d, want %d", subject, v.ID, id)
 		}
 	}
+	// A restoration that a new leader epoch interrupts reserves again. repeated is the sum of those further reservations.
+	var repeated int32
+	expectPastLoss := func(subject, name string, id int32) {
+		t.Helper()
+		got := registerRecord(t, c.nodes[0], subject, name).ID
+		if got < id+repeated || (got-id)%1_000_000 != 0 {
+			t.Fatalf("%s has the id %d, want %d or some millions more", subject, got, id+repeated)
+		}
+		repeated = got - id
+	}
 	awaitSnapshot := func(end int64) {
 		t.Helper()
 		waitFor(t, "the snapshot", func() bool {
@@ -88,18 +98,19 @@ func TestLostSchemaIDsAreNotGivenAgain(t *testing.T) {
 	c.set(1, "remote.log.backup.interval.ms", "3600000")
 	replaceReplica()
 	expect("a", "A", 1)
-	expect("c", "C", 1_000_002)
-	expect(":.lost:c", "C", 1_000_002)
+	expectPastLoss("c", "C", 1_000_002)
+	expect(":.lost:c", "C", 1_000_002+repeated)
 	awaitSnapshot(4) // long before the interval
 	c.stop(1)
 	replaceReplica()
-	expect("d", "D", 2_000_003)
+	expectPastLoss("d", "D", 2_000_003)
 
 	// Without a snapshot, all schemas are newer than the backup.
 	c.stop(1)
 	must(os.RemoveAll(snapshots))
 	replaceReplica()
-	expect("e", "E", 1_000_001)
+	repeated = 0
+	expectPastLoss("e", "E", 1_000_001)
 }
 
 // TestUploadsResumeFromAnIntactReplica damages a segment on the leader. Only the upload reads it.
