@@ -201,7 +201,7 @@ func FuzzApply(f *testing.F) {
 			}
 		}
 		if repairs := c.Repairs(); len(repairs) > 0 {
-			t.Fatalf("repairs are left: %q", repairs)
+			t.Fatalf("%d repairs are left, such as %s", len(repairs), repairs[0].Key)
 		}
 		if got, want := dump(load(compact(log))), dump(c); got != want {
 			t.Fatalf("compaction changes the state from\n%s\nto\n%s", want, got)

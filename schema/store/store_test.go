@@ -522,8 +522,10 @@ func TestForeignRecords(t *testing.T) {
 			t.Errorf("%+v\n%s", stats, logged)
 		}
 		log.Compact(log.End())
-		if records := fmt.Sprintf("%q", log.Records()); strings.Contains(records, "MODE") {
-			t.Errorf("the deleted mode has come back: %s", records)
+		for _, r := range log.Records() {
+			if strings.Contains(string(r.Key), "MODE") {
+				t.Errorf("the deleted mode has come back: %s %s", r.Key, r.Value)
+			}
 		}
 	})
 }
