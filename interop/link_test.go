@@ -83,9 +83,9 @@ func testLink(source, target *site, sourceFlag string, sourceKills int) {
 
 	source.create(3, nil, linkLate)
 	stops = append(stops, source.keepWriting(plain, linkLate))
+	source.setConfig(kmsg.ConfigResourceTypeTopic, linkPlain, "retention.bytes", "5000000000") // it follows with the new partitions
 	added, err := source.admin.CreatePartitions(source.ctx, 2, linkPlain)
 	source.must(err, added.Error())
-	source.setConfig(kmsg.ConfigResourceTypeTopic, linkPlain, "retention.bytes", "5000000000")
 	mirrorThroughKills(source, target, sourceKills)
 	for _, stop := range stops {
 		stop()

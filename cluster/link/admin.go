@@ -159,7 +159,7 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 	onlySchemas := len(found.mirrored) == 0 || slices.Equal(found.mirrored, []string{protocol.SchemasTopic})
 	switch {
 	case err != nil:
-	case req.Action == operations.LinkCreate && found.refused && onlySchemas:
+	case req.Action == operations.LinkCreate && found.invalid && onlySchemas:
 		err = errNotCopied("The link would mirror no topic.", found.faults)
 	case m.now().After(deadline):
 		err = errTimeout

@@ -88,9 +88,19 @@ func (f *fetcher) run(t *serial.Task) {
 		if f.release(); len(f.feeds) > 0 {
 			f.fetch(t)
 		}
-		for f.release(); f.l.rate.Until(f.turn, f.l.m.now()) > 0; {
-			t.Sleep(min(f.l.rate.Until(f.turn, f.l.m.now()), time.Second))
+		f.release()
+		f.awaitTurn(t)
+	}
+}
+
+// awaitTurn waits for as long as the link's rate demands.
+func (f *fetcher) awaitTurn(t *serial.Task) {
+	for wait := f.l.rate.Until(f.turn, f.l.m.now()); wait > 0; wait = f.l.rate.Until(f.turn, f.l.m.now()) {
+		untilMs := inMs(f.l.m.nowMs(), wait)
+		for _, e := range slices.Concat(f.feeds, f.arrivals) {
+			e.p.limitedMs = untilMs
 		}
+		t.Sleep(min(wait, time.Second))
 	}
 }
 
@@ -182,16 +192,14 @@ func (f *fetcher) fetch(t *serial.Task) {
 		f.session.reset()
 	}
 	took, pause, moved := f.l.m.now().Sub(sent), f.l.source.pause(f.on), false
-	f.turn = f.l.spend(bytes)
-	limited := f.l.rate.Until(f.turn, f.l.m.now())
 	for _, e := range f.feeds {
-		e.p.throttledMs, e.p.limitedMs = inMs(sentMs, took+pause), inMs(sentMs, took+limited)
+		e.p.throttledMs = inMs(sentMs, took+pause)
 		if e.err = cmp.Or(e.err, err); informative {
 			e.report(sentMs)
 			moved = moved || e.received
 		}
 	}
-	if took+pause >= slowFetch {
+	if f.turn = f.l.spend(bytes); took+pause >= slowFetch {
 		f.size = max(f.size/2, minFetchBytes)
 	} else if bytes >= size/2 {
 		f.size = min(2*f.size, maxFetchBytes)

@@ -85,8 +85,8 @@ func mayNarrow(denial, allowed *acl.Binding) bool {
 	}
 	start := plainStart().FindString(denial.Name)
 	start = start[:max(0, len(start)-1)] // a quantifier may follow the last character
-	if at := strings.IndexAny(denial.Name, "()"); at >= 0 && denial.Name[at] == ')' { // Aiven has split the pattern at each |
-		start = ""
+	if at := strings.IndexAny(denial.Name, "()"); at >= 0 && denial.Name[at] == ')' {
+		start = "" // Aiven has split the pattern at each |
 	}
 	return allowed.Name == acl.Wildcard || strings.HasPrefix(allowed.Name, start) ||
 		(allowed.Pattern == acl.Prefixed && strings.HasPrefix(start, allowed.Name))

@@ -31,8 +31,8 @@ type survey struct {
 	mirrored, fresh []string
 	// aclsDiffer means that a notice names a change of the ACLs that was not followed.
 	aclsDiffer bool
-	// refused means that a fault is this cluster's refusal of a topic.
-	refused bool
+	// invalid means that a topic has settings which no cluster of this release accepts.
+	invalid bool
 }
 
 func (s *survey) add(fresh string) {
@@ -63,7 +63,7 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 	weight := func(m metadata.MirrorTopic) int { return int(m.Partitions) + len(m.Configs) }
 	for _, change.Topics = range chunks(wanted, recordsPerChange, weight) {
 		refused, err := l.m.change(t, &change)
-		if s.faults, s.refused = append(s.faults, refused...), s.refused || len(refused) > 0; err != nil {
+		if s.faults = append(s.faults, refused...); err != nil {
 			return s, err
 		}
 	}
@@ -163,7 +163,7 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey, due []string) (
 		if err != nil {
 			s.fault(name, "", err)
 		} else if fresh || exists && differs(local, &want) && !l.stopped(name) {
-			wanted = append(wanted, want)
+			wanted, s.invalid = append(wanted, want), s.invalid || configs.ValidateTopic(want.Configs) != nil
 		}
 	}
 	return wanted, nil

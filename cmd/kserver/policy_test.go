@@ -196,6 +196,7 @@ func TestPolicyRulesAndChanges(t *testing.T) {
 			if rule == protected {
 				c.awaitOutput("t-mirror", "topic", "list")
 				c.run(exitOK, words("config set topic t-mirror retention.ms=7 -b "+address)...)
+				c.run(exitOK, words("link resume prod")...) // any change of the link spares the minute's wait for settings
 			}
 			c.awaitOutput(key, words("link status prod")...)
 		})
@@ -326,6 +327,7 @@ func TestTieredMirrorKeepsWhatItsSourceKeeps(t *testing.T) {
 	u.awaitMirrored(3)
 	source.run(exitOK, words("config set topic orders cleanup.policy=compact")...)
 	source.run(exitOK, words("config set topic events retention.ms=-1 retention.bytes=5000")...)
+	u.run(exitOK, words("link resume prod")...) // any change of the link spares the minute's wait for settings
 	u.awaitOutput(`"value": ""`, words("config get topic orders cleanup.policy -o json")...)
 	u.awaitOutput("-1", words("config get topic events retention.ms")...)
 }
