@@ -45,7 +45,7 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.ChunkTrusted:       1,
 	planted.PointSplitsCommit:  2,
 
-	planted.MirrorOffsetsEarly:     6,
+	planted.MirrorOffsetsEarly:     11,
 	planted.MirrorMissesTombstones: 37,
 	planted.MirrorTrustsSource:     6,
 }
