@@ -17,7 +17,8 @@ import (
 
 // recoverTxnIndexes repairs the transaction indexes from the recovery point on, after an unclean
 // shutdown. If the log has no transactions there, this only rescans the headers that recovery has just
-// read.
+// read. Otherwise it replays the headers from the last producer snapshot at or below that point. Only an index that is
+// damaged, or has a stale checksum, is rebuilt for its whole segment.
 func (l loader) recoverTxnIndexes(recoveryPoint int64) error {
 	suspect, from := false, recoveryPoint
 	for _, s := range l.segments[segment.IndexOf(l.segments, recoveryPoint):] {
@@ -29,13 +30,11 @@ func (l loader) recoverTxnIndexes(recoveryPoint int64) error {
 			from = min(from, s.Base)
 		}
 		n := s.Txns.ChecksummedEntries()
-		if n < len(txns) { // rebuild the entries without a checksum from the log
+		// A checkpoint stores the checksum of all entries below its recovery point. If one of them has none, the checksum is stale.
+		if n < len(txns) && txns[n].LastOffset < recoveryPoint {
 			from = min(from, s.Base)
-			if n > 0 {
-				from = min(from, txns[n-1].LastOffset+1)
-			}
 		}
-		suspect = suspect || err != nil || n < len(txns) || len(txns) > 0 && txns[len(txns)-1].LastOffset >= recoveryPoint
+		suspect = suspect || from < recoveryPoint || err != nil || (len(txns) > 0 && txns[len(txns)-1].LastOffset >= recoveryPoint)
 	}
 	if !suspect {
 		err := l.eachBatch(recoveryPoint, noOffset, func(_ vfs.File, _ ondisk.BatchInfo, h recordbatch.Batch) error {

@@ -54,19 +54,17 @@ func (x *TransactionIndex) flushLocked() error {
 	}
 	size, err := f.Size()
 	if err == nil {
-		size -= size % index.TxnEntryBytes // overwrite a partial entry left by a full disk
-		if x.sum.Known {
-			size = min(size, x.sum.Bytes) // and any whole entries of that failed write
-		}
 		var b []byte
 		for _, t := range x.pending {
 			b = t.AppendTo(b)
 		}
-		if _, err = f.WriteAt(b, size); err == nil {
+		if _, err = f.WriteAt(b, size); err != nil {
+			_ = f.Truncate(size) // if a part of the write stays, the retry makes the index invalid, and it is rebuilt
+		} else {
 			if size == 0 && !x.sum.Known {
 				x.sum.Known = true
 			}
-			if x.sum.Known && size == x.sum.Bytes { // otherwise the next read detects the mismatch
+			if x.sum.Known && size == x.sum.Bytes { // a shorter file is damaged; a longer one has entries that Kafka added
 				x.sum.Add(b)
 			}
 		}

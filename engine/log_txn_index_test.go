@@ -1,0 +1,115 @@
+package engine
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
+)
+
+// abortTxn appends an aborted transaction with one record.
+func abortTxn(t *testing.T, l *Log, pid int64) {
+	t.Helper()
+	appendBatch(t, l, batchSpec{pid: pid, txn: true})
+	appendMarker(t, l, markerBatch(t, pid, 0, false, 1))
+}
+
+// expectAborted checks the producers of all aborted transactions of a log.
+func expectAborted(t *testing.T, l *Log, want ...int64) {
+	t.Helper()
+	must(t, l.Load())
+	txns, err := l.AbortedTxns(0, l.LogEndOffset())
+	must(t, err)
+	var got []int64
+	for _, txn := range txns {
+		got = append(got, txn.ProducerID)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the transactions of producers %v are aborted, want %v", got, want)
+	}
+}
+
+// What recovery reads for an abort after the checkpoint does not depend on the size of the segment.
+func TestRecentAbortRereadsNoSegment(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	defer m.Close()
+	l := create(t, m, testTP, DefaultLogConfig())
+	abortTxn(t, l, 1)
+	appendBatch(t, l, batchSpec{pid: 2, txn: true}) // open at the checkpoint
+	for i := range int64(10_000) {
+		appendBatch(t, l, batchSpec{padBytes: 4000, ts: l.nowMs() + i})
+	}
+	m.Step()
+	must(t, m.Checkpoint())
+	appendMarker(t, l, markerBatch(t, 2, 0, false, 1))
+	abortTxn(t, l, 3)
+	m.Step()
+
+	fsys := &watchedFS{FS: mem.Kill()}
+	again := openManager(t, Config{FS: fsys, Stepped: true})
+	defer again.Close()
+	c := measure(fsys, 1, func() { expectAborted(t, again.Logs()[0], 1, 2, 3) })
+	if t.Logf("%+v", c); c.bytesRead > 1<<20 {
+		t.Errorf("the recovery of 40 MB costs %+v", c)
+	}
+}
+
+// Kafka appends to a transaction index without updating its checksum, so entries below the recovery point may have none.
+func TestEntriesAfterAStaleChecksum(t *testing.T) {
+	for _, crash := range []bool{false, true} {
+		t.Run(fmt.Sprint("crash=", crash), func(t *testing.T) {
+			mem := vfs.NewMem()
+			m := openManager(t, Config{FS: mem, Stepped: true})
+			l := create(t, m, testTP, DefaultLogConfig())
+			abortTxn(t, l, 1)
+			m.Step()
+			must(t, m.Checkpoint())
+			sums, txnIndex := filepath.Join(l.path, ondisk.TxnChecksumsFile), l.activeLocked().Txns.Path()
+			stale, err := vfs.ReadFile(mem, sums, 1<<20)
+			must(t, err)
+			abortTxn(t, l, 2)
+			must(t, m.Close())
+			must(t, vfs.WriteFile(mem, sums, stale))
+
+			m = openManager(t, Config{FS: mem, Stepped: true})
+			defer m.Close()
+			l = create(t, m, testTP, DefaultLogConfig())
+			abortTxn(t, l, 3)
+			m.Step()
+			if crash {
+				killed := mem.Kill()
+				b, err := vfs.ReadFile(killed, txnIndex, 1<<20)
+				must(t, err)
+				b[index.TxnEntryBytes+9] ^= 8 // the producer id of the second entry
+				must(t, vfs.WriteFile(killed, txnIndex, b))
+				again := openManager(t, Config{FS: killed, Stepped: true})
+				defer again.Close()
+				l = again.Logs()[0]
+			}
+			expectAborted(t, l, 1, 2, 3)
+		})
+	}
+}
+
+// A full disk may take a part of an entry. The retry replaces that part.
+func TestPartialWriteOfATransactionIndex(t *testing.T) {
+	fault := vfs.NewFault(vfs.NewMem())
+	m := openManager(t, Config{FS: fault, Stepped: true})
+	defer m.Close()
+	l := create(t, m, testTP, DefaultLogConfig())
+	abortTxn(t, l, 1)
+	txns := &l.activeLocked().Txns
+	fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Err: syscall.ENOSPC, Bytes: 20})
+	must(t, txns.Append(index.AbortedTxn{ProducerID: 2, FirstOffset: 2, LastOffset: 3}))
+	fault.ClearRules()
+	must(t, txns.Append(index.AbortedTxn{ProducerID: 3, FirstOffset: 4, LastOffset: 5}))
+	if entries, err := txns.Entries(); len(entries) != 3 || err != nil {
+		t.Errorf("%v, %v", entries, err)
+	}
+}
