@@ -113,3 +113,45 @@ func TestPartialWriteOfATransactionIndex(t *testing.T) {
 		t.Errorf("%v, %v", entries, err)
 	}
 }
+
+// A fetch far behind opens only the transaction indexes that exist, and notices if one of them is lost.
+func TestAbortedTxnsOpenOnlyExistingIndexes(t *testing.T) {
+	const segments = 2000
+	fsys := &watchedFS{FS: vfs.NewMem()}
+	m := openManager(t, Config{FS: fsys, Stepped: true})
+	l := create(t, m, testTP, DefaultLogConfig())
+	appendBatch(t, l, batchSpec{pid: 1, txn: true})
+	for range segments {
+		appendBatch(t, l, batchSpec{})
+		must(t, l.Seal())
+	}
+	appendMarker(t, l, markerBatch(t, 1, 0, false, 1))
+	sums, txnIndex := filepath.Join(l.path, ondisk.TxnChecksumsFile), l.activeLocked().Txns.Path()
+	check := func(when string) {
+		must(t, l.Load())
+		opens := 0
+		fsys.watch(func(op vfs.Op, _ string, _ int) {
+			if op == vfs.OpOpen {
+				opens++
+			}
+		})
+		if txns, err := l.AbortedTxns(0, 1); err != nil || len(txns) != 1 || opens != 1 {
+			t.Errorf("%s: %d files opened for %v, %v", when, opens, txns, err)
+		}
+	}
+	restart := func(lost string) {
+		must(t, m.Close())
+		must(t, fsys.Remove(lost))
+		m = openManager(t, Config{FS: fsys, Stepped: true})
+		l = create(t, m, testTP, DefaultLogConfig())
+	}
+	check("as written")
+	restart(txnIndex)
+	expectAborted(t, l, 1)
+	check("after a rebuild")
+	restart(sums)
+	check("without checksums, as Kafka leaves it")
+	must(t, fsys.Remove(txnIndex))
+	expectAborted(t, l, 1)
+	must(t, m.Close())
+}

@@ -18,11 +18,14 @@ func (l *Log) noteAborted(marker int64) {
 	}
 }
 
-// noteTxnIndexes sets lastAborted without reading any transaction index. It uses the base offsets of
-// the segments that have such an index, and the log end offset, end.
+// noteTxnIndexes takes the base offsets of the segments that have a transaction index, and the log end offset, end. It marks
+// these segments and sets lastAborted, without reading any index.
 func (l loader) noteTxnIndexes(bases []int64, end int64) {
 	for _, base := range bases {
 		i := segment.IndexOf(l.segments, base)
+		if s := l.segments[i]; s.Base == base {
+			s.Txns.MarkStored()
+		}
 		if i+1 < len(l.segments) {
 			l.noteAborted(l.segments[i+1].Base - 1)
 		} else {

@@ -7,7 +7,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// watchedFS calls a function before reads, writes, syncs and listings. Unlike a vfs.Rule, it may block and use the engine.
+// watchedFS calls a function before reads, writes, syncs, listings and Open. Unlike a vfs.Rule, it may block and use the engine.
 type watchedFS struct {
 	vfs.FS
 	before atomic.Pointer[func(op vfs.Op, path string, bytes int)]
@@ -48,6 +48,7 @@ func (w *watchedFS) CreateDurable(path string) (vfs.File, error) {
 }
 
 func (w *watchedFS) Open(path string) (vfs.File, error) {
+	w.note(vfs.OpOpen, path, 0)
 	f, err := w.FS.Open(path)
 	return w.wrap(path, false, f, err)
 }

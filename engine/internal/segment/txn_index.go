@@ -13,13 +13,14 @@ import (
 
 // TransactionIndex is the file of one segment's aborted transactions. It is small and rarely needed,
 // so it is neither kept open nor cached. On a full disk, new entries stay in memory until a later
-// write succeeds.
+// write succeeds. Most segments have no such file, and reading their index costs no system call.
 type TransactionIndex struct {
 	segment *Segment
 
 	mu       sync.Mutex
 	pending  []index.AbortedTxn // not in the file yet
 	sum      index.TxnChecksum  // checksum of the file's known prefix
+	stored   bool               // the file was found by the load or written since, so it is damage if it is missing
 	cleaned  bool               // the file has the temporary name of a compaction
 	unsynced bool               // the file has changed and is not durable
 }
@@ -52,21 +53,18 @@ func (x *TransactionIndex) flushLocked() error {
 	if err != nil {
 		return err
 	}
+	x.stored = true
 	size, err := f.Size()
 	if err == nil {
+		x.sum.Known = x.sum.Known || size == 0
 		var b []byte
 		for _, t := range x.pending {
 			b = t.AppendTo(b)
 		}
 		if _, err = f.WriteAt(b, size); err != nil {
 			_ = f.Truncate(size) // if a part of the write stays, the retry makes the index invalid, and it is rebuilt
-		} else {
-			if size == 0 && !x.sum.Known {
-				x.sum.Known = true
-			}
-			if x.sum.Known && size == x.sum.Bytes { // a shorter file is damaged; a longer one has entries that Kafka added
-				x.sum.Add(b)
-			}
+		} else if x.sum.Known && size == x.sum.Bytes { // a shorter file is damaged; a longer one has entries that Kafka added
+			x.sum.Add(b)
 		}
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
@@ -78,11 +76,13 @@ func (x *TransactionIndex) flushLocked() error {
 
 // read returns the file's contents and its entries, or index.ErrDamaged if the file is damaged. mu is held.
 func (x *TransactionIndex) read() (b []byte, txns []index.AbortedTxn, err error) {
-	b, err = vfs.ReadFile(x.segment.pool.fs, x.Path(), index.MaxTxnFileBytes(x.segment.Size()))
+	if x.stored {
+		b, err = vfs.ReadFile(x.segment.pool.fs, x.Path(), index.MaxTxnFileBytes(x.segment.Size()))
+	}
 	switch {
-	case errors.Is(err, vfs.ErrTooLarge):
+	case errors.Is(err, vfs.ErrTooLarge), vfs.IsNotExist(err):
 		return nil, nil, fmt.Errorf("%w: %w", index.ErrDamaged, err)
-	case err != nil && !vfs.IsNotExist(err):
+	case err != nil:
 		return nil, nil, err
 	}
 	if err := x.sum.Check(b); err != nil {
@@ -119,7 +119,7 @@ func (x *TransactionIndex) Replace(txns []index.AbortedTxn) error {
 	if err := x.segment.pool.fs.Remove(x.Path()); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
-	x.pending, x.sum, x.unsynced = txns, index.TxnChecksum{Known: true}, true
+	x.pending, x.sum, x.stored, x.unsynced = txns, index.TxnChecksum{Known: true}, false, true
 	return x.flushLocked()
 }
 
@@ -169,6 +169,13 @@ func (x *TransactionIndex) SyncFailed() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.unsynced = true
+}
+
+// MarkStored notes that the load has found the file, or its checksum. Otherwise the index of a loaded segment is empty.
+func (x *TransactionIndex) MarkStored() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.stored = true
 }
 
 // SetChecksum stores the checksum read from ondisk.TxnChecksumsFile.
