@@ -328,7 +328,7 @@ func (l *Log) appendAndUnlock(
 }
 
 // appendsAtOnce reports whether appending b takes nothing but writes to open files whose last pages are cached:
-// no roll, no open, no read and no query of the free space. f is the file of the active segment. appendMu is held.
+// no roll, no sync, no open, no read and no query of the free space. f is the file of the active segment. appendMu is held.
 func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class disk.Class) bool {
 	s, first := l.activeLocked(), recordbatch.Batch(b)
 	if n, _ := recordbatch.PeekSize(b); n < len(b) {
@@ -339,7 +339,8 @@ func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class 
 			return false
 		}
 	}
-	return s.AppendsAtOnce(f, l.nowMs()) && !l.mustRoll(cfg, b.summary(), int64(len(b))) &&
+	sum := b.summary()
+	return s.AppendsAtOnce(f, l.nowMs()) && !l.mustRoll(cfg, sum, int64(len(b))) && len(l.outgrownBy(sum.last)) == 0 &&
 		l.m.fs.HasSpares() && l.dir().KnownToFit(len(b), class)
 }
 
@@ -453,9 +454,15 @@ func (l *Log) appendFollowerLocked(
 
 // write appends b, whose offsets are final, to the active segment, rolling first if needed. It updates
 // indexes, producer state, epochs and offsets only after the bytes are in the file. appendMu is held; for a
-// brief holder, appendsAtOnce has found that no roll is due.
+// brief holder, appendsAtOnce has found that no roll or sync is due.
 func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	sum := b.summary()
+	if !ondisk.FitsSegment(sum.first, sum.last) {
+		return fmt.Errorf("%w: %s: offsets %d to %d do not fit one segment", ErrUnexpectedOffset, l.tp, sum.first, sum.last)
+	}
+	if err := l.syncOutgrown(sum.last); err != nil {
+		return l.appendFailed(err)
+	}
 	if !l.appendMu.brief() && l.mustRoll(cfg, sum, int64(len(b))) {
 		if err := l.rollFor(sum); err != nil {
 			return l.appendFailed(err)

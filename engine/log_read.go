@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"kserver/engine/index"
-	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 )
 
@@ -112,14 +111,20 @@ func (l *Log) readOnce(a readArgs) (ReadInfo, error) {
 var errNextSegment = errors.New("offset is in a later segment")
 
 // checkGap distinguishes a compaction gap from a missing segment when neither s nor next has a batch
-// at offset. If the log is not compacted and shows no sign of earlier compaction, it returns
-// ErrCorrupt.
+// at offset. If the log is not compacted and shows no sign of earlier compaction, and no roll has left
+// the gap, it returns ErrCorrupt.
 func (l *Log) checkGap(s, next *segment.Segment, offset int64, noWait bool) error {
-	if l.cfg.Load().Compact || s.GapKnown() || next.Base-s.Base > ondisk.MaxRelativeOffset {
+	if l.cfg.Load().Compact || s.GapKnown() {
 		return nil
 	}
 	if noWait {
 		return ErrWouldBlock
+	}
+	if allowed, err := s.GapAllowed(next); err != nil {
+		return err
+	} else if allowed {
+		s.MarkGapKnown()
+		return nil
 	}
 	end, whole, err := s.Contiguous()
 	if err != nil {

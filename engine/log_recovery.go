@@ -22,10 +22,12 @@ func (l loader) recoverSegments(recoveryPoint int64) (end int64, err error) {
 		if end, err = l.recoverSegment(i, recoveryPoint); err != nil {
 			return 0, err
 		}
-		if i+1 < len(l.segments) && l.lostEnd(i, end) {
-			if err := l.endAtGap(i, end, recoveryPoint); err != nil {
-				return 0, err
-			}
+		lost, err := l.lostEnd(i, end)
+		if lost {
+			err = l.endAtGap(i, end, recoveryPoint)
+		}
+		if err != nil {
+			return 0, err
 		}
 	}
 	if end < recoveryPoint && !planted.Is(planted.OffsetsReused) && !planted.Is(planted.TailCutBelowDurable) {
@@ -41,10 +43,17 @@ func (l loader) recoverSegments(recoveryPoint int64) (end int64, err error) {
 }
 
 // lostEnd reports whether the i-th segment, which ends at the offset end, cannot be followed by the next one.
-// A gap is legal if Kafka may have left it, or if the segment's relative offsets cannot span it (see maybeRoll).
-func (l loader) lostEnd(i int, end int64) bool {
+// A gap is legal if Kafka may have left it, or a roll (see rollFor).
+func (l loader) lostEnd(i int, end int64) (bool, error) {
+	if i+1 == len(l.segments) {
+		return false, nil
+	}
 	s, next := l.segments[i], l.segments[i+1]
-	return next.Base < end || next.Base > end && s.Base >= l.contiguousFrom && next.Base-s.Base <= ondisk.MaxRelativeOffset
+	if next.Base <= end || s.Base < l.contiguousFrom {
+		return next.Base < end, nil
+	}
+	allowed, err := s.GapAllowed(next)
+	return err == nil && !allowed, err
 }
 
 // endAtGap makes the i-th segment the last. Its end never reached the disk, so no later record was durable.

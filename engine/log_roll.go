@@ -15,7 +15,7 @@ import (
 // LogSegment.shouldRoll. appendMu is held.
 func (l *Log) mustRoll(cfg *LogConfig, sum batchSummary, n int64) bool {
 	s := l.activeLocked()
-	if sum.last-s.Base > ondisk.MaxRelativeOffset {
+	if !ondisk.FitsSegment(s.Base, sum.last) {
 		return true
 	}
 	size := s.Size()
@@ -25,21 +25,47 @@ func (l *Log) mustRoll(cfg *LogConfig, sum batchSummary, n int64) bool {
 // rollFor rolls a new segment for an append. appendMu is held.
 func (l *Log) rollFor(sum batchSummary) error {
 	// The new segment starts where this one ends, even if the batches leave a gap: recovery relies on
-	// contiguous segments to detect loss. The exception is a gap too wide for a relative offset, which
-	// recovery recognizes by its width.
+	// contiguous segments to detect loss. The exception is an append that would not fit such a segment.
+	// It does not fit the active one either, and that is how ondisk.GapAllowed recognizes the gap.
 	base := l.logEnd.Load()
-	if sum.last-base > ondisk.MaxRelativeOffset {
+	if !ondisk.FitsSegment(base, sum.last) {
 		base = sum.first
-		s := l.activeLocked()
+	}
+	return l.roll(base)
+}
+
+// outgrownBy returns the segments that offset is the log's first not to fit, unless they and their successors are known to be on
+// disk. appendMu is held.
+func (l *Log) outgrownBy(offset int64) (outgrown []*segment.Segment) {
+	last := l.logEnd.Load() - 1
+	for _, s := range l.segments[segment.IndexOf(l.segments, last-ondisk.MaxRelativeOffset):] {
+		if ondisk.FitsSegment(s.Base, offset) {
+			break
+		}
+		if ondisk.FitsSegment(s.Base, last) && (s == l.activeLocked() || s.Bound() >= l.commits.RecoveryPoint()) {
+			outgrown = append(outgrown, s)
+		}
+	}
+	return outgrown
+}
+
+// syncOutgrown is called before offset appears in a batch or in the name of a segment. Recovery then accepts a gap after the segments
+// that it does not fit, so a crash must no longer lose their ends, or the names of their successors. appendMu is held.
+func (l *Log) syncOutgrown(offset int64) error {
+	outgrown := l.outgrownBy(offset)
+	if len(outgrown) == 0 {
+		return nil
+	}
+	for _, s := range outgrown {
 		if _, err := s.AcquireToWrite(); err != nil { // the first segment has no file before its first batch
 			return err
 		}
-		defer s.Release()
-		if err := s.Sync(); err != nil {
+		err := s.Sync()
+		if s.Release(); err != nil {
 			return err
 		}
 	}
-	return l.roll(base)
+	return l.m.fs.SyncDir(l.path)
 }
 
 // tooOld applies segment.ms.
@@ -67,6 +93,9 @@ func (l *Log) jitter(bound, base int64) int64 {
 // was. appendMu is held.
 func (l *Log) roll(base int64) error {
 	old := l.activeLocked()
+	if err := l.syncOutgrown(base); err != nil {
+		return err
+	}
 	if err := l.markContiguous(); err != nil {
 		return err
 	}

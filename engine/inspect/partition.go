@@ -150,7 +150,7 @@ func (in inspector) segments(bases []int64) {
 	end := bases[0]
 	torn := false
 	for i, base := range bases {
-		if torn || i > recoverFrom && base != end && base-bases[i-1] <= ondisk.MaxRelativeOffset {
+		if torn || (i > recoverFrom && base != end && !in.gapAllowed(bases[i-1], base)) {
 			p.Recovery.DropSegments = len(bases) - i
 			in.problem(ondisk.OffsetFileName(base)+".log", -1, Repairable,
 				"follows a gap in the log, which ends at offset %d: the segment was never durable", end)
@@ -170,6 +170,22 @@ func (in inspector) segments(bases []int64) {
 		torn = torn && i >= recoverFrom
 	}
 	p.LogEndOffset = end
+}
+
+// gapAllowed is ondisk.GapAllowed for two segments. If the second cannot be read, it returns true, and the inspection of that
+// segment reports the error.
+func (in inspector) gapAllowed(base, nextBase int64) bool {
+	f, err := in.fsys.Open(filepath.Join(in.dir, ondisk.OffsetFileName(nextBase)+ondisk.LogSuffix))
+	if err != nil {
+		return true
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return true
+	}
+	allowed, err := ondisk.GapAllowed(base, nextBase, f, size)
+	return allowed || err != nil
 }
 
 // txnSums reads the transaction index checksums that still apply to the current segments.

@@ -76,7 +76,7 @@ func groupSegments(segments []*segment.Segment, upTo int64, job *Job) (groups []
 		bytes, offsetBytes, timeBytes = bytes+size, offsetBytes+offsets, timeBytes+times
 		n := len(groups)
 		if n > 0 && bytes <= int64(job.SegmentBytes) && max(offsetBytes, timeBytes) <= int64(job.SegmentIndexBytes) &&
-			(size == 0 || end-1-groups[n-1][0].Base <= ondisk.MaxRelativeOffset) {
+			(size == 0 || ondisk.FitsSegment(groups[n-1][0].Base, end-1)) {
 			groups[n-1] = append(groups[n-1], s)
 			continue
 		}

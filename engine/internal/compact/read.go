@@ -91,7 +91,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	switch err := b.CheckCRC(); {
 	case err != nil:
 		return nil, r.corrupt(err)
-	case b.BaseOffset() < r.expect || b.LastOffsetDelta() < 0 || b.LastOffset()-r.s.Base > ondisk.MaxRelativeOffset:
+	case b.BaseOffset() < r.expect || b.LastOffsetDelta() < 0 || !ondisk.FitsSegment(r.s.Base, b.LastOffset()):
 		return nil, r.corrupt(fmt.Errorf("invalid offsets %d to %d after offset %d", b.BaseOffset(), b.LastOffset(), r.expect-1))
 	}
 	r.expect = b.NextOffset()

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"math"
 	"sync"
 
 	"kserver/engine/vfs"
@@ -109,9 +108,6 @@ func recordTimestamp(h recordbatch.Batch) int64 {
 	}
 	return h.MaxTimestamp()
 }
-
-// MaxRelativeOffset is the largest distance of an offset from its segment's base that an index can hold.
-const MaxRelativeOffset = math.MaxInt32
 
 // MagicOffset is the position of the magic byte (the format version) in a batch.
 const MagicOffset = 16

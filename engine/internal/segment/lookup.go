@@ -114,7 +114,7 @@ func (s *Segment) checkGap(b ondisk.BatchInfo, noWait bool) error {
 // check is needed because the CRC does not cover the base offset.
 func (s *Segment) CheckOrder(b ondisk.BatchInfo, expect int64) error {
 	bound := s.bound.Load()
-	if b.BaseOffset < expect || b.LastOffset-s.Base > ondisk.MaxRelativeOffset || bound > 0 && b.LastOffset >= bound {
+	if b.BaseOffset < expect || !ondisk.FitsSegment(s.Base, b.LastOffset) || bound > 0 && b.LastOffset >= bound {
 		return s.OutOfOrderError(b)
 	}
 	return nil
@@ -262,6 +262,16 @@ func (s *Segment) Contiguous() (end int64, whole bool, err error) {
 	return end, whole, nil
 }
 
+// GapAllowed reports whether a roll may have left a gap between the segment and next; see ondisk.GapAllowed.
+func (s *Segment) GapAllowed(next *Segment) (bool, error) {
+	f, err := next.Acquire()
+	if err != nil {
+		return false, err
+	}
+	defer next.Release()
+	return ondisk.GapAllowed(s.Base, next.Base, f, next.Size())
+}
+
 // GapKnown reports whether MarkGapKnown was called.
 func (s *Segment) GapKnown() bool {
 	s.mu.Lock()
@@ -269,7 +279,7 @@ func (s *Segment) GapKnown() bool {
 	return s.gapKnown
 }
 
-// MarkGapKnown notes that compaction has removed the offsets that are missing up to the next segment.
+// MarkGapKnown notes that the offsets that are missing up to the next segment are no loss.
 func (s *Segment) MarkGapKnown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

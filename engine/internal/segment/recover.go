@@ -215,7 +215,7 @@ func (s *Segment) scanBatches(f vfs.File, pos, end int64, interval int, valid fu
 		if at.BaseOffset < end && at.BaseOffset == gapless {
 			return 0, 0, fmt.Errorf("%w: %s: the batch before position %d has a wrong base offset", ondisk.ErrCorrupt, s.Path(), pos)
 		}
-		if at.BaseOffset < end || at.LastOffset-s.Base > ondisk.MaxRelativeOffset {
+		if at.BaseOffset < end || !ondisk.FitsSegment(s.Base, at.LastOffset) {
 			return pos, end, nil
 		}
 		epoch := h.PartitionLeaderEpoch()
