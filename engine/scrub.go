@@ -225,7 +225,12 @@ func (s *scrubber) scan(l *Log, seg *segment.Segment, pos, end, expect, truncati
 	var w ondisk.HeaderWalk
 	w.Open(f, size, false)
 	defer w.Close()
+	var pages pagecache.Scan
+	defer pages.Finish(f.Fd())
 	for pos < min(end, size) && !s.stopped() {
+		if !s.keepCached {
+			pages.MoveTo(f.Fd(), pos, size)
+		}
 		b, err := s.batch(f, seg, &w, pos, expect)
 		if !s.keepCached { // otherwise a fetch has just loaded the bytes
 			l.dir().device.Share(b.Size)
@@ -270,20 +275,15 @@ func (s *scrubber) batch(f vfs.File, seg *segment.Segment, w *ondisk.HeaderWalk,
 	s.throttle.Wait(s.m.cfg.Clock, int(b.Size), s.stopping)
 	s.bytes.Add(uint64(b.Size))
 	for range 2 { // on failure, drop the cached pages and read again from disk
-		cold := false
-		if fd := f.Fd(); fd >= 0 {
-			resident, rerr := pagecache.Resident(fd, pos, int(b.Size))
-			cold = rerr == nil && !resident
-		}
 		batch := recordbatch.Batch(s.buf[:b.Size])
 		if err = ondisk.ReadFull(f, batch, pos, false); err == nil {
 			err = batch.CheckCRC()
 		}
-		if fd := f.Fd(); fd >= 0 && (cold && !s.keepCached || err != nil) { // do not pollute the page cache
-			_ = pagecache.Drop(fd, pos, b.Size) // a hint
-		}
 		if err == nil {
 			return b, nil
+		}
+		if fd := f.Fd(); fd >= 0 {
+			_ = pagecache.Drop(fd, pos, b.Size) // a hint
 		}
 	}
 	return b, err

@@ -23,6 +23,8 @@
 // Ready can be wrong if the kernel evicts a page between the probe and the send, or, before Linux 6.5, a page
 // between the first and the last. This costs the sender one stall and never causes wrong data.
 //
+// Background work that reads whole files uses a Scan, which evicts the pages that its reads have loaded.
+//
 // # Why these budgets
 //
 // A disk serves requests roughly in order, so a sync queued after 8 MiB of reads has to wait for
@@ -54,7 +56,7 @@
 //
 // # Concurrency
 //
-// Every function and method is safe for concurrent use. None waits for the disk, except
+// Everything but a Scan is safe for concurrent use. No function waits for the disk, except
 // Warmer.Close, and StartWriteback when the device queue is full. A Warmer has one lock, which is
 // held briefly and never during file I/O (only during an fstat). The only lock taken under it is
 // that of a Commits. A Warmer's goroutines exist only while there is work, and the budgets bound
@@ -62,5 +64,5 @@
 //
 // Files: warmer.go has Ready; piece.go, stream.go, survey.go and device.go track pieces, readers
 // and devices; work.go loads and drops pieces; commits.go and pacer.go yield to commits; disk.go
-// and hints.go make the system calls.
+// and hints.go make the system calls; scan.go has Scan.
 package pagecache

@@ -27,7 +27,7 @@ type batchReader struct {
 	expect    int64 // minimum base offset of the next batch
 	chunkAt   int64
 	chunk     []byte
-	cold      bool // the chunk was not in the page cache
+	pages     pagecache.Scan
 
 	coldBytes, allBytes int64 // since begin
 }
@@ -52,8 +52,8 @@ func (r *batchReader) rewind() { r.pos, r.expect = 0, r.s.Base }
 
 // close ends the use of the segment.
 func (r *batchReader) close() {
-	r.drop()
-	r.s, r.f = nil, nil
+	r.pages.Finish(r.f.Fd())
+	r.s, r.f, r.chunk = nil, nil, nil
 }
 
 // next returns the next batch, valid until the next call. It returns io.EOF at the end of the segment
@@ -116,7 +116,7 @@ func (r *batchReader) peek(n int64) ([]byte, error) {
 
 // fill reads at least n bytes from pos on.
 func (r *batchReader) fill(n int64) error {
-	r.drop()
+	r.chunk = nil
 	want := max(n, min(int64(r.bytes), r.size-r.pos))
 	if want > int64(cap(r.buf)) || want <= int64(r.bytes) && cap(r.buf) > r.bytes {
 		r.buf = make([]byte, max(want, int64(r.bytes)))
@@ -125,13 +125,9 @@ func (r *batchReader) fill(n int64) error {
 		return err
 	}
 	r.chunkAt, r.chunk = r.pos, r.buf[:want]
-	r.cold = false
-	if fd := r.f.Fd(); fd >= 0 {
-		resident, err := pagecache.Resident(fd, r.pos, int(want))
-		r.cold = err == nil && !resident
-	}
+	r.pages.MoveTo(r.f.Fd(), r.pos, r.size)
 	r.allBytes += want
-	if r.cold {
+	if r.pages.WasCold(r.pos) {
 		r.coldBytes += want
 	}
 	err := ondisk.ReadFull(r.f, r.chunk, r.pos, false)
@@ -142,14 +138,6 @@ func (r *batchReader) fill(n int64) error {
 		return r.corrupt(errors.New("the file ends before the end of its last batch"))
 	}
 	return err
-}
-
-// drop evicts the chunk from the page cache, unless it was cached before this read.
-func (r *batchReader) drop() {
-	if r.cold && len(r.chunk) > 0 {
-		_ = pagecache.Drop(r.f.Fd(), r.chunkAt, int64(len(r.chunk))) // a hint
-	}
-	r.cold, r.chunk = false, nil
 }
 
 // mostlyCold reports whether most bytes read since begin were not cached, which suggests that no

@@ -26,6 +26,7 @@ type Copy struct {
 	aborted  []index.AbortedTxn // the entries of the copy's transaction index
 	synced   int64              // bytes of the copy that are durable
 	complete bool
+	pages    pagecache.Scan // evicts the pages of From that the copy has loaded
 }
 
 // NewCopy begins an empty copy of the segment in dir.
@@ -56,7 +57,11 @@ func (c *Copy) Read(buf *[]byte, n int64) (_ []byte, bad Span, _ error) {
 		return nil, bad, err
 	}
 	defer c.From.Release()
+	c.pages.MoveTo(file.Fd(), c.Size(), c.upTo)
 	b, at, err := c.readVerified(file, buf, c.Size(), n)
+	if err != nil || int64(len(b)) == c.Left() {
+		c.pages.Finish(file.Fd())
+	}
 	switch {
 	case err == nil:
 		return b, bad, nil
@@ -79,16 +84,8 @@ func (c *Copy) readVerified(file vfs.File, buf *[]byte, pos, n int64) (_ []byte,
 	}
 	n = max(first.Size, min(n, c.upTo-pos))
 	*buf = slices.Grow((*buf)[:0], int(n))[:n]
-	cold := false
-	if fd := file.Fd(); fd >= 0 {
-		resident, err := pagecache.Resident(fd, pos, int(n))
-		cold = err == nil && !resident
-	}
 	if err := ondisk.ReadFull(file, *buf, pos, false); err != nil {
 		return nil, pos, err
-	}
-	if cold { // do not pollute the page cache
-		_ = pagecache.Drop(file.Fd(), pos, n) // a hint
 	}
 	whole, expect := int64(0), c.end
 	for whole < n {
