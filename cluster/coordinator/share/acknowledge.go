@@ -45,7 +45,7 @@ var (
 // Errors: INVALID_RECORD_STATE for records that the member has not acquired or has already
 // acknowledged; INVALID_REQUEST for records that were never delivered. Acknowledgements of records
 // before f.start are ignored.
-func (f *inFlight) acknowledge(member string, acks []AckBatch, now time.Time, l *limits) (write uint32, _ *protocol.Error) {
+func (f *inFlight) acknowledge(member string, acks []AckBatch, now time.Time, l *limits) (write uint64, _ *protocol.Error) {
 	last := f.start - 1 // offsets up to here are finished, or covered by an earlier batch
 	for i := range acks {
 		a := &acks[i]

@@ -31,8 +31,9 @@ type inFlight struct {
 	spans      []span
 
 	// gathering is the sequence number of the write that will store new acknowledgements. storing is
-	// the sequence number of the write in flight, or of the last write. Numbers begin at 1.
-	gathering, storing uint32
+	// the sequence number of the write in flight, or of the last write. Numbers begin at 1 and must
+	// not wrap, because 0 means no write. They exist only in memory.
+	gathering, storing uint64
 	// unsaved is set if start has moved past records whose state change is not stored yet.
 	unsaved bool
 }
@@ -48,7 +49,7 @@ type span struct {
 	member string    // the member that acquired the records
 	until  time.Time // when the lock expires
 	next   state.Delivery
-	write  uint32 // sequence number of the write that stores the next state; 0 if not acknowledged yet
+	write  uint64 // sequence number of the write that stores the next state; 0 if not acknowledged yet
 
 	// unsaved is set if the state changed without waiting for a write. The next write stores it.
 	unsaved bool

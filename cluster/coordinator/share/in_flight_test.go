@@ -1,6 +1,7 @@
 package share
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -190,4 +191,22 @@ func TestRenewal(t *testing.T) {
 	if f.nextOffset() != 5 || !f.deadline().Equal(later.Add(usual.lock)) {
 		t.Errorf("free from %d on, the next lock ends at %v", f.nextOffset(), f.deadline())
 	}
+}
+
+// A busy partition makes 2^32 writes in weeks. Each acknowledgement after that is still stored, and no record comes again.
+func TestManyWrites(t *testing.T) {
+	f := newInFlight(0, nil)
+	f.gathering = math.MaxUint32 - 1
+	log := batches(0, 10)
+	fetch(f, "a", 10, log)
+	for offset := range int64(10) {
+		write, err := f.acknowledge("a", []AckBatch{{offset, offset, []int8{ackAccept}}}, noon, usual)
+		c, _ := f.beginWrite()
+		f.endWrite(true, noon, usual)
+		if err != nil || write == 0 || c.start != offset+1 {
+			t.Errorf("offset %d waits for write %d (%v), which stores the start offset %d", offset, write, err, c.start)
+		}
+	}
+	f.expire(noon.Add(usual.lock), usual)
+	expect(t, "delivered again", fetch(f, "b", 10, log), nil)
 }

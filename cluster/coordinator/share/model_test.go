@@ -17,7 +17,7 @@ type record struct {
 	member     string
 	until      time.Time
 	next       state.Delivery
-	write      uint32 // 0, gathering or storing
+	write      uint64 // 0, gathering or storing
 	unsaved    bool
 }
 
@@ -25,8 +25,8 @@ type record struct {
 type model struct {
 	start, end int64
 	records    map[int64]*record
-	gathering  uint32
-	storing    uint32
+	gathering  uint64
+	storing    uint64
 	unsaved    bool
 	limits     *limits
 }

@@ -37,7 +37,7 @@ type Partition struct {
 
 // waiter is an acknowledgement that waits for the write with the given number.
 type waiter struct {
-	write uint32
+	write uint64
 	done  func(*protocol.Error)
 }
 
@@ -103,7 +103,7 @@ func (p *Partition) close(err *protocol.Error) {
 		p.closeErr = err
 	}
 	p.setTimer(time.Time{})
-	var storing uint32
+	var storing uint64
 	if p.writing {
 		storing = p.records.storing
 	}
