@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"os"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -26,6 +27,10 @@ const (
 	keptBigBytes = 8 << 20
 )
 
+// trimInterval is the time between calls of arena.trim. A block that stays free is returned to the
+// kernel after one to two intervals.
+const trimInterval = 5 * time.Second
+
 // arena is one loop's allocator for memory outside the Go heap. The kernel reads and writes this
 // memory while no Go pointer to it is live, and the garbage collector need not scan it. Memory is
 // mapped without being touched, so an unused size class costs only address space.
@@ -43,6 +48,10 @@ type arena struct {
 	big   [][]byte // released big blocks, least recently released first
 	bigN  int      // bytes in big
 	inUse int64    // bytes of blocks handed out
+
+	// idleHot and idleBig count the blocks at the start of hot and big that have been free since the last trim.
+	idleHot [slabClasses]int
+	idleBig int
 }
 
 func newArena() arena { return arena{pageBytes: os.Getpagesize(), discard: discardPages} }
@@ -67,12 +76,15 @@ func (a *arena) get(n int) []byte {
 }
 
 func (a *arena) getSlab(class int) []byte {
-	for _, list := range []*[][]byte{&a.hot[class], &a.cold[class]} {
-		if k := len(*list); k > 0 {
-			b := (*list)[k-1]
-			*list = (*list)[:k-1]
-			return b
-		}
+	if k := len(a.hot[class]) - 1; k >= 0 {
+		b := a.hot[class][k]
+		a.hot[class], a.idleHot[class] = a.hot[class][:k], min(a.idleHot[class], k)
+		return b
+	}
+	if k := len(a.cold[class]) - 1; k >= 0 {
+		b := a.cold[class][k]
+		a.cold[class] = a.cold[class][:k]
+		return b
 	}
 	if len(a.slab[class]) == 0 {
 		s := mapMemory(slabBytes)
@@ -100,12 +112,21 @@ func (a *arena) takeKept(n int) []byte {
 	size := bigSize(n)
 	for i, b := range slices.Backward(a.big) {
 		if len(b) >= size && len(b) <= 2*size {
-			a.bigN -= len(b)
-			a.big = slices.Delete(a.big, i, i+1)
-			return b
+			return a.removeBig(i)
 		}
 	}
 	return nil
+}
+
+// removeBig takes the block at index i out of the cache of big blocks.
+func (a *arena) removeBig(i int) []byte {
+	b := a.big[i]
+	a.big = slices.Delete(a.big, i, i+1)
+	a.bigN -= len(b)
+	if i < a.idleBig {
+		a.idleBig--
+	}
+	return b
 }
 
 // put releases a block. b may be nil.
@@ -123,13 +144,20 @@ func (a *arena) put(b []byte) {
 		return
 	}
 	class := classOf(len(b))
-	// A smaller block shares its page with blocks that may be in use.
-	if len(b) >= a.pageBytes && len(a.hot[class])*len(b) >= hotClassBytes {
-		a.discard(b)
-		a.cold[class] = append(a.cold[class], b)
+	if len(a.hot[class])*len(b) >= hotClassBytes && a.wholePages(class) {
+		a.putCold(class, b)
 		return
 	}
 	a.hot[class] = append(a.hot[class], b)
+}
+
+// wholePages reports whether the blocks of a class can be returned to the kernel. A block that is
+// smaller than a page shares it with blocks that may be in use.
+func (a *arena) wholePages(class int) bool { return minBlockBytes<<class >= a.pageBytes }
+
+func (a *arena) putCold(class int, b []byte) {
+	a.discard(b)
+	a.cold[class] = append(a.cold[class], b)
 }
 
 // putBig caches a big block, and evicts the least recently released blocks to make space for it.
@@ -141,10 +169,40 @@ func (a *arena) putBig(b []byte) {
 	a.big = append(a.big, b)
 	a.bigN += len(b)
 	for a.bigN > keptBigBytes {
-		a.bigN -= len(a.big[0])
-		unmapMemory(a.big[0])
-		a.big = slices.Delete(a.big, 0, 1)
+		unmapMemory(a.removeBig(0))
 	}
+}
+
+// trim returns the blocks that have been free since the previous trim to the kernel. The blocks that
+// a steady load reuses stay resident.
+func (a *arena) trim() {
+	for class, hot := range a.hot {
+		if !a.wholePages(class) {
+			continue
+		}
+		idle := a.idleHot[class]
+		for _, b := range hot[:idle] {
+			a.putCold(class, b)
+		}
+		a.hot[class], a.idleHot[class] = slices.Delete(hot, 0, idle), len(hot)-idle
+	}
+	for a.idleBig > 0 {
+		unmapMemory(a.removeBig(0))
+	}
+	a.idleBig = len(a.big)
+}
+
+// cached returns the bytes of the free blocks that are resident, and the part of them that trim can return.
+func (a *arena) cached() (all, trimmable int) {
+	all, trimmable = a.bigN, a.bigN
+	for class := range a.hot {
+		n := len(a.hot[class]) * (minBlockBytes << class)
+		all += n
+		if a.wholePages(class) {
+			trimmable += n
+		}
+	}
+	return all, trimmable
 }
 
 // grow returns a block of at least n bytes that begins with the first used bytes of b, and releases

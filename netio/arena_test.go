@@ -3,8 +3,10 @@ package netio
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"testing"
+	"time"
 )
 
 // receive fills a block piece by piece, as a connection's input does, until it holds a frame of n bytes.
@@ -179,4 +181,68 @@ func TestArenaEvictsBigBlocks(t *testing.T) {
 			t.Errorf("second burst of %d KiB blocks: %d new mappings, %d bytes cached", size>>10, n, a.bigN)
 		}
 	}
+}
+
+// A loop returns the blocks of a burst and keeps those that it still uses. Once it is idle, it returns them too, and has no timer left.
+func TestIdleBlocksAreReturned(t *testing.T) {
+	eachPageSize(t, func(t *testing.T, pageBytes int) {
+		const small, big = slabBlockBytes, 1 << 20
+		l, err := newLoop(&Server{cfg: Config{Logger: slog.New(slog.DiscardHandler)}}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.mail.close()
+		defer l.mem.close()
+		discarded := 0
+		l.mem.pageBytes, l.mem.discard = pageBytes, func(b []byte) { discarded += len(b) }
+		// run uses n blocks of each size at once, every second for two trim intervals.
+		run := func(n, wantCached, wantDiscarded int) {
+			t.Helper()
+			for range 2 * trimInterval / time.Second {
+				var blocks [][]byte
+				for range n {
+					blocks = append(blocks, l.mem.get(pageBytes/2), l.mem.get(small), l.mem.get(big))
+				}
+				for _, b := range blocks {
+					l.mem.put(b)
+				}
+				l.watchMemory()
+				l.nowNs += int64(time.Second)
+				l.runTimers()
+				l.watchMemory()
+			}
+			wantCached += 4 * pageBytes / 2 // these share their pages
+			if cached := l.stats.cachedMemory.Load(); cached != int64(wantCached) || discarded != wantDiscarded {
+				t.Errorf("%d blocks: %d bytes cached, %d discarded; want %d and %d", n, cached, discarded, wantCached, wantDiscarded)
+			}
+		}
+		run(4, 4*(small+big), 0)
+		run(1, small+big, 3*small)
+		run(0, 0, 4*small)
+		if len(l.timers) != 0 {
+			t.Error("an idle loop keeps waking up")
+		}
+		run(4, 4*(small+big), 4*small)
+	})
+}
+
+// A running loop reports the block of a finished request, and has scheduled its return.
+func TestLoopWatchesFreeBlocks(t *testing.T) {
+	eachBackend(t, func(t *testing.T, b transport) {
+		s := serve(t, b, Config{}, &testHandler{})
+		c := s.dial()
+		c.send(pattern(0, 1<<20))
+		c.expect(pattern(0, 1<<20))
+		l := s.loops[0]
+		eventually(t, "the blocks are released", func() bool { return s.Stats().ArenaBytes == 0 })
+		eventually(t, "they are counted", func() bool { return s.Stats().ArenaCached >= 1<<20 })
+		eventually(t, "they are returned", func() bool {
+			onLoop(t, l, func() {
+				if l.trimTimer.Stop() {
+					l.trimTimer.Start(0)
+				}
+			})
+			return s.Stats().ArenaCached < 1<<20
+		})
+	})
 }

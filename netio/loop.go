@@ -27,6 +27,7 @@ type Loop struct {
 	lost    atomic.Bool  // the loop has failed; atomic
 
 	mem        arena
+	trimTimer  *Timer // pending while mem has blocks to trim
 	start      time.Time
 	now        time.Time
 	nowNs      int64 // since start
@@ -86,6 +87,7 @@ func newLoop(s *Server, index int) (*Loop, error) {
 		mail: mail, mem: newArena(), start: now, now: now, quiet: make(chan struct{}),
 		idle: connList{which: listIdle}, stalled: connList{which: listStalled}, frames: connList{which: listFrames},
 	}
+	l.trimTimer = l.NewTimer(l.mem.trim)
 	l.attempts.takeOver = time.AfterFunc(math.MaxInt64, l.takeOver)
 	l.attempts.takeOver.Stop()
 	return l, nil
@@ -162,11 +164,11 @@ func (l *Loop) turn() {
 		l.quietClosed = true
 		close(l.quiet)
 	}
+	l.watchMemory()
 	timeout := l.timeout()
 	if timeout != 0 && !l.mail.sleep() {
 		timeout = 0
 	}
-	l.stats.memory.Store(l.mem.inUse)
 	l.turnNo++
 	l.settleCharge()
 	end := int64(time.Since(l.start))
@@ -179,6 +181,17 @@ func (l *Loop) turn() {
 		l.fail(err)
 	}
 	// Work caused by the completions is done in the next turn, which starts at once.
+}
+
+// watchMemory publishes the arena's sizes, and schedules a trim if there is memory to return. An idle
+// loop therefore stops waking up once it has returned its blocks.
+func (l *Loop) watchMemory() {
+	cached, trimmable := l.mem.cached()
+	l.stats.memory.Store(l.mem.inUse)
+	l.stats.cachedMemory.Store(int64(cached))
+	if trimmable > 0 && !l.trimTimer.pending() {
+		l.trimTimer.Start(trimInterval)
+	}
 }
 
 // tick updates the loop's cached time. The driver calls it after each wait, and the value is used

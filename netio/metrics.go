@@ -46,6 +46,7 @@ type Stats struct {
 	BudgetPauses    int64 // the part of ReadPauses caused by an exhausted input budget
 	InputBytes      int64 // now: bytes of requests and responses charged to the budget
 	ArenaBytes      int64 // now: loop memory in use, for input and output
+	ArenaCached     int64 // now: bytes of free blocks that the loops keep resident for reuse
 	BufferExhausted int64 // receives that found no provided buffer (io_uring)
 
 	Turns       int64 // iterations of all loops
@@ -64,7 +65,7 @@ type loopStats struct {
 	frameTimeouts, frameLengths, handshakesFull, tlsErrors, bytesEncrypted, bytesKernelTLS,
 	listenersFull, frames, bytesReceived,
 	bytesMemory, bytesSendfile, bytesCopied, bytesUnsendable, socketFull, coldWaits, sendStalls, sendStalled,
-	readPauses, budgetPauses, memory, bufferExhausted,
+	readPauses, budgetPauses, memory, cachedMemory, bufferExhausted,
 	turns, wakeups, enters, socketCalls, submitted, completed, cqOverflow,
 	busy atomic.Int64 // ns
 
@@ -133,6 +134,7 @@ func (s *Server) Stats() Stats {
 			{&t.ReadPauses, &c.readPauses},
 			{&t.BudgetPauses, &c.budgetPauses},
 			{&t.ArenaBytes, &c.memory},
+			{&t.ArenaCached, &c.cachedMemory},
 			{&t.BufferExhausted, &c.bufferExhausted},
 			{&t.Turns, &c.turns},
 			{&t.Wakeups, &c.wakeups},

@@ -11,10 +11,12 @@ type Timer struct {
 	f    func()
 }
 
+func (t *Timer) pending() bool { return t.pos >= 0 }
+
 // Stop cancels the call and reports whether it was still pending. Loop thread
 // only.
 func (t *Timer) Stop() bool {
-	if t.pos < 0 {
+	if !t.pending() {
 		return false
 	}
 	t.loop.timers.remove(t)
@@ -103,7 +105,7 @@ func (l *Loop) NewTimer(f func()) *Timer { return &Timer{loop: l, pos: -1, f: f}
 // Start schedules the timer's function to run after d, like After. The timer must not be pending.
 // Loop thread only.
 func (t *Timer) Start(d time.Duration) {
-	if t.pos >= 0 {
+	if t.pending() {
 		panic("netio: timer started twice")
 	}
 	t.when = t.loop.nowNs + max(int64(d), 1)

@@ -41,6 +41,8 @@ func (c *catalogue) network(src *Sources) {
 	input := c.gauge("network_request_memory_bytes", "Memory currently used by requests and responses.")
 	budget := c.gauge("network_request_memory_limit_bytes", "Memory limit for requests and responses (queued.max.request.bytes). When the limit is reached, clients wait.")
 	arena := c.gauge("network_buffer_bytes", "Memory of the network input and output buffers in use.")
+	cached := c.gauge("network_buffer_cached_bytes", "Memory of free network buffers that are kept for reuse. "+
+		"Buffers of at least a page are returned to the operating system within 10 seconds of their last use.")
 	exhausted := c.counter("network_buffers_exhausted_total", "Times that no receive buffer was available (io_uring).")
 
 	turns := c.counter("network_loop_turns_total", "Event loop iterations. Each iteration polls for new requests.")
@@ -95,6 +97,7 @@ func (c *catalogue) network(src *Sources) {
 		s.count(input, n.InputBytes)
 		s.count(budget, src.InputBudget)
 		s.count(arena, n.ArenaBytes)
+		s.count(cached, n.ArenaCached)
 		s.count(exhausted, n.BufferExhausted)
 
 		s.count(turns, n.Turns)
