@@ -39,13 +39,13 @@ var deviations = []Deviation{
 		Reason: "without configuration, kserver runs as a single-node cluster"},
 	{Key: "controller.listener.names", Ours: "CONTROLLER",
 		Reason: "all of Kafka's examples use this name"},
-	{Key: "num.network.threads", Ours: strconv.Itoa(eventLoops(machine.Cores())), Kafka: "3",
-		Rule:   "half of the usable cores, but 2 on a 2-core machine",
+	{Key: "num.network.threads", Ours: strconv.Itoa(forMachine(eventLoops)), Kafka: "3",
+		Rule:   "half of the usable cores, at most one per 128 MiB of memory, and at least 2 unless there is one core",
 		Reason: "each thread runs an event loop; the other cores are left for fsync and the kernel's network processing"},
 	{Key: "num.io.threads", Ours: strconv.Itoa(min(max(8, machine.Cores()), maxWorkers)), Kafka: "8",
 		Rule:   "one for each usable core, and at least 8",
 		Reason: "these threads validate large compressed batches, which may take half of the cores"},
-	{Key: "num.replica.fetchers", Ours: strconv.Itoa(defaultFetchers()), Kafka: "1",
+	{Key: "num.replica.fetchers", Ours: strconv.Itoa(forMachine(fetchersPerLeader)), Kafka: "1",
 		Rule:   "a quarter of the usable cores, at most one per GiB of memory, from 1 to 8",
 		Reason: "a fetcher receives, checks and writes its records on one core, which limits replication from one leader"},
 	{Key: "socket.send.buffer.bytes", Ours: "262144", Kafka: "102400",
@@ -73,14 +73,22 @@ var deviations = []Deviation{
 		Reason: "the indexes of remote segments are much smaller than Kafka's, and are cached in memory instead of on disk"},
 }
 
-// eventLoops returns the default number of event loops for a core count. Two cores get two loops,
+// forMachine applies the rule for a default to the usable cores and memory.
+func forMachine(rule func(cores int, memory int64) int) int {
+	memory, _ := machine.Memory()
+	return rule(machine.Cores(), memory)
+}
+
+// memoryPerLoop is the usable memory that each event loop needs by default. A busy loop holds up to
+// about 18 MiB besides its requests: free blocks, receive buffers, and the table for kserver top. All
+// loops together then take at most a seventh of the memory.
+const memoryPerLoop = 128 << 20
+
+// eventLoops returns the default number of event loops for a machine. Two cores get two loops,
 // since one loop leaves the second core mostly idle: two loops measured 1.2 to 1.5 times the
 // produce throughput without sync, and 1.0 to 1.2 times with sync.
-func eventLoops(cores int) int { return max((cores+1)/2, min(cores, 2)) }
-
-func defaultFetchers() int {
-	memory, _ := machine.Memory()
-	return fetchersPerLeader(machine.Cores(), memory)
+func eventLoops(cores int, memory int64) int {
+	return max(min((cores+1)/2, int(min(memory/memoryPerLoop, maxEventLoops))), min(cores, 2))
 }
 
 // fetchersPerLeader returns the default number of replica fetchers for a machine. One fetcher

@@ -44,7 +44,8 @@ var networkKeys = []*Def{
 	obeyed(Int, "connection.failed.authentication.delay.ms", "100", atLeast(0), ReadOnly,
 		"Delay before the connection of a client that failed to authenticate is closed, in milliseconds."),
 	obeyed(Int, "num.network.threads", "3", atLeast(1), ClusterWide,
-		"Number of network threads (event loops), each with its own connections. The default is one for every two usable cores."),
+		"Number of network threads (event loops), each with its own connections. "+
+			"The default is one for every two usable cores, and at most one per 128 MiB of memory."),
 	bound(obeyed(Int, "num.io.threads", "8", atLeast(1), ClusterWide,
 		"Number of threads for requests that may wait for the disk or take long, such as topic creation and the validation of large compressed batches. The default is one for each usable core, and at least 8."),
 		func(b *Broker, n int64) { b.Network.Workers = int(n) }),

@@ -214,6 +214,18 @@ func TestDefaultRequestMemory(t *testing.T) {
 	}
 }
 
+func TestEventLoops(t *testing.T) {
+	for _, tc := range []struct{ cores, mib, want int }{
+		{1, 64, 1}, {1, 4096, 1}, {2, 64, 2}, {2, 4096, 2}, {4, 256, 2}, {5, 4096, 3}, {16, 1024, 8}, {64, 4096, 32}, {128, 8192, 64},
+		{128, 64, 2}, {128, 256, 2}, {128, 1024, 8}, {128, 4096, 32}, // a container with a memory limit and no CPU limit
+		{768, 1 << 20, maxEventLoops},
+	} {
+		if got := eventLoops(tc.cores, int64(tc.mib)<<20); got != tc.want {
+			t.Errorf("%+v: %d loops", tc, got)
+		}
+	}
+}
+
 func TestFetchersPerLeader(t *testing.T) {
 	for cores, want := range map[int]int{1: 1, 7: 1, 8: 2, 16: 4, 32: 8, 192: 8} {
 		if got := fetchersPerLeader(cores, 64<<30); got != want {
