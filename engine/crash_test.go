@@ -76,8 +76,10 @@ type world struct {
 	lazyKeeper bool
 	// parallel divides every commit round among goroutines. Such a run is not reproducible.
 	parallel bool
-	script   func(*world) error // workload if nil
-	closing  func(*LogManager)  // called before a manager is closed
+	// mixed syncs some commits of a round directly, as on a volume whose bandwidth is used up.
+	mixed   bool
+	script  func(*world) error // workload if nil
+	closing func(*LogManager)  // called before a manager is closed
 	// again, if set, is called when a step fails for lack of space. Returning true retries the step.
 	again func(err error) bool
 	// startsLost is set if the log start offset checkpoint was unreadable once, so deleted records may reappear.
@@ -106,6 +108,9 @@ func (w *world) config(fsys vfs.FS) Config {
 	}
 	if w.parallel {
 		cfg.CommitThreads, cfg.appendsPerThread = 3, 1
+	}
+	if w.mixed {
+		cfg.mixRounds = func(commits int) int { return w.rand.IntN(commits + 1) }
 	}
 	w.starts++
 	return cfg

@@ -12,6 +12,7 @@ import (
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/internal/machine"
 	"kserver/pagecache"
 )
 
@@ -101,13 +102,23 @@ func newLogDir(m *LogManager, path string) *logDir {
 	}
 	d.committer = commit.New(d.Dir, commit.Config{
 		Device: d.device, Uring: !cfg.DisableUring && cfg.FS == vfs.OS, SyncThreads: cfg.SyncThreads, Threads: cfg.commitThreadsFor,
-		AlwaysOverlap: cfg.SlowDevice != nil, OnFailed: d.failLogs,
+		AlwaysOverlap: cfg.SlowDevice != nil, Traffic: d.traffic(), MixRounds: cfg.mixRounds, OnFailed: d.failLogs,
 		JournalBytes: cfg.JournalBytes, JournalFiles: cfg.journalFiles, JournalAfter: cfg.journalAfter,
 		Crowded:    d.journalCrowded,
 		JournalDir: d.journalDir(), JournalPlace: d.journalPlace, NewID: cfg.newUUID,
 	})
 	d.recoverer = &recoverer{d: d, pass: d.Runner.NewGroup()}
 	return d
+}
+
+// traffic returns what reads the counters of the directory's block device, or nil if the file system is not the real one. It
+// looks for the device on first use, because the directory may not exist yet.
+func (d *logDir) traffic() func() (machine.Traffic, error) {
+	if d.m.cfg.FS != vfs.OS {
+		return nil
+	}
+	disk := sync.OnceValue(func() machine.Disk { return machine.DiskOf(d.Path) })
+	return func() (machine.Traffic, error) { return disk().Traffic() }
 }
 
 // start starts the background work of an opened directory.

@@ -81,6 +81,25 @@ func TestCrashWithJournal(t *testing.T) {
 	}
 }
 
+func mixedCrashes(t testing.TB, seed uint64, point int) (int, error) {
+	return crashEach(func() *world {
+		w := newJournalWorld(t, seed)
+		w.mixed = true
+		return w
+	}, seed, point)
+}
+
+// A log alternates between the journal and its own syncs, and a round has commits of both kinds.
+func TestCrashWithMixedRounds(t *testing.T) {
+	t.Parallel()
+	point := envNumber(t, "KSERVER_CRASH_POINT", -1)
+	for _, seed := range seeds(t, 4) {
+		if _, err := mixedCrashes(t, seed, point); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestCrashWithParallelRounds(t *testing.T) {
 	t.Parallel()
 	for _, seed := range seeds(t, 1) {

@@ -43,6 +43,7 @@ var catchers = map[planted.Bug]func(t testing.TB) error{
 	planted.GapIgnored:          overlappingFailures,
 	planted.ReplayNotSynced:     replayCrashes,
 	planted.TailGapIgnored:      journalSeeds,
+	planted.MixedRoundUnsynced:  mixedSeeds,
 }
 
 // storedPoints holds the crash point of seed 0 that shows a bug, where a search would take long to reach it.
@@ -77,6 +78,10 @@ func crashSeeds(t testing.TB) error {
 
 func journalSeeds(t testing.TB) error {
 	return eachSeed(func(seed uint64) error { _, err := journalCrashes(t, seed, -1); return err })
+}
+
+func mixedSeeds(t testing.TB) error {
+	return eachSeed(func(seed uint64) error { _, err := mixedCrashes(t, seed, -1); return err })
 }
 
 func dyingSeeds(t testing.TB) error {
@@ -263,7 +268,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 	}
 	for name, catch := range map[string]func(testing.TB) error{
 		"crash": crashSeeds, "dying disk": dyingSeeds, "full disk": fullSeeds, "damage": damageFinding,
-		"journal": journalSeeds, "damaged journal": journalDamageFinding, "replay": replayCrashes,
+		"journal": journalSeeds, "damaged journal": journalDamageFinding, "replay": replayCrashes, "mixed rounds": mixedSeeds,
 		"range": rangeAcrossTruncation, "dead directory": deadDirectory, "compaction": compactionLosses,
 	} {
 		if err := catch(t); err != nil {

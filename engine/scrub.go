@@ -283,7 +283,7 @@ func (s *scrubber) batch(f vfs.File, seg *segment.Segment, w *ondisk.HeaderWalk,
 			return b, nil
 		}
 		if fd := f.Fd(); fd >= 0 {
-			_ = pagecache.Drop(fd, pos, b.Size) // a hint
+			_ = pagecache.DropAround(fd, pos, b.Size) // a hint
 		}
 	}
 	return b, err

@@ -144,7 +144,16 @@ func syncFileRange(fd int, off, n int64, flags int) error {
 }
 
 // Drop evicts the clean pages of the range from the page cache (posix_fadvise, POSIX_FADV_DONTNEED), so that
-// the next read comes from the device. Dirty pages and pages that a socket still refers to stay.
+// the next read comes from the device. Dirty pages, pages that a socket still refers to, and folios that are partly
+// outside the range stay.
 func Drop(fd int, off int64, n int64) error {
 	return unix.Fadvise(fd, off, n, unix.FADV_DONTNEED)
+}
+
+// DropAround is Drop for a caller that must read the whole range from the device. It also evicts the folios that
+// are partly outside the range, and so some pages around it.
+func DropAround(fd int, off int64, n int64) error {
+	const folioBytes = folioPieces * pieceBytes
+	from, to := off/folioBytes*folioBytes, (off+n+folioBytes-1)/folioBytes*folioBytes
+	return Drop(fd, from, to-from)
 }

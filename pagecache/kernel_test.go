@@ -198,3 +198,21 @@ func TestCommitsOfADirectory(t *testing.T) {
 		t.Error("a directory that is not there has a device")
 	}
 }
+
+// Drop leaves the pages at both ends of such a range, and with large folios all of them.
+func TestDropAround(t *testing.T) {
+	const off, n = 3<<20 + 100, 5000
+	f := coldFile(t, 8<<20)
+	if err := (kernel{}).load(f.fd, 0, 8<<20); err != nil {
+		t.Fatal(err)
+	}
+	if err := DropAround(f.fd, off, n); err != nil {
+		t.Fatal(err)
+	}
+	from := off / pageBytes * pageBytes
+	for i, state := range pageStates(f.fd, from, (off+n-from)/pageBytes*pageBytes+pageBytes) {
+		if state&1 != 0 {
+			t.Errorf("page %d of the range is cached", i)
+		}
+	}
+}

@@ -106,7 +106,7 @@ func (r *runningBrokers) makeDir(dir string, volume bool) error {
 	if !volume {
 		return os.Mkdir(dir, 0o755)
 	}
-	cmd := exec.Command(r.programs.volumes, "mount", dir)
+	cmd := exec.Command(r.programs.volumes, "mount", "--gib", "7", dir) // two of them must fit in memory
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {

@@ -32,6 +32,9 @@ const (
 var rows = []*row{
 	{name: "a", about: "48 partitions, 8 producers, batches of 16 KiB, saturated", fileSystem: "xfs", nodes: 1,
 		run: steady(48, smallBatches+"8")},
+	{name: "a-many", about: "a, with 64 producers", fileSystem: "xfs", nodes: 1, run: steady(48, smallBatches+"64")},
+	{name: "a-many-ext4", about: "a-many on ext4", fileSystem: "ext4", nodes: 1, run: steady(48, smallBatches+"64")},
+	{name: "a-three", about: "a-many on three nodes with three replicas", fileSystem: "xfs", nodes: 3, run: steady(48, smallBatches+"64")},
 	{name: "a-journal", about: "a, with the journal on a second volume", fileSystem: "xfs", nodes: 1, journal: true,
 		run: steady(48, smallBatches+"8")},
 	{name: "b", about: "a, with 6 partitions and 1 producer", fileSystem: "xfs", nodes: 1, run: steady(6, smallBatches+"1")},
@@ -96,8 +99,8 @@ func allSlow(ctx context.Context, c *cluster) ([]result, error) {
 	return steady(replicatedPartitions, replicated)(ctx, c)
 }
 
-// mixed produces at 60% of the limit for small batches, which is half of the bandwidth, while retention deletes. In the second
-// phase, a consumer reads a backlog from the volume, and starts again whenever it has finished.
+// mixed produces at 60% of what the journal alone can carry, which is half of the bandwidth, while retention deletes. In the
+// second phase, a consumer reads a backlog from the volume, and starts again whenever it has finished.
 func mixed(ctx context.Context, c *cluster) ([]result, error) {
 	const partitions, backlog = 48, "backlog"
 	bandwidth := c.profile.MiB * (1 << 20)

@@ -125,6 +125,7 @@ const (
 	GapIgnored                                // a round relies on its frame although the write of an earlier one has failed
 	ReplayNotSynced                           // the journal is removed before the replayed data is durable
 	TailGapIgnored                            // the copies of small appends also stand in for a large append between them
+	MixedRoundUnsynced                        // a round that writes a frame does not sync the segments of its other commits
 
 	// Count is the number of bugs, including None.
 	Count

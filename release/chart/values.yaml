@@ -30,7 +30,7 @@ brokers:
     size: 100Gi
     # Defaults to the default storage class.
     className: ""
-  # A second, small volume for the commit journal (log.journal.dir). Without it, small batches get at most half of the bandwidth
+  # A second, small volume for the commit journal (log.journal.dir). Without it, small batches get only a part of the bandwidth
   # of the first volume. It needs as much bandwidth as that volume, and must hold log.journal.max.bytes (256 MiB).
   journal:
     enabled: false

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"golang.org/x/sys/unix"
+	"kserver/internal/machine"
 )
 
 // The devices of a process are those of the files it has open.
@@ -16,15 +16,9 @@ func TestDisksOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	var st unix.Stat_t
-	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
-		t.Fatal(err)
-	}
-	name := filepath.Base(deviceDir(st.Dev))
-	_, statErr := os.Stat(filepath.Join(deviceDir(st.Dev), "stat"))
-	d := DisksOf(os.Getpid())
-	if slices.Contains(d.names, name) != (statErr == nil) {
-		t.Errorf("devices %q, and the file is on %s (%v)", d.names, name, statErr)
+	disk, d := machine.DiskOf(f.Name()), DisksOf(os.Getpid())
+	if _, err := disk.Traffic(); slices.Contains(d, disk) != (err == nil) {
+		t.Errorf("devices %q, and the file is on %s (%v)", d, disk, err)
 	}
 	if _, _, err := d.Transferred(); err != nil {
 		t.Error(err)
@@ -43,12 +37,13 @@ func TestTransferred(t *testing.T) {
 	}
 	write("8:1", "  1 0 10 0 1 0 200 0 0 0 0\n")
 	write("8:2", "  1 0 1 0 1 0 2 0 0 0 0\n")
-	read, written, err := Disks{root: root, names: []string{"8:1", "8:2"}}.Transferred()
+	d := Disks{machine.Disk(root + "/8:1"), machine.Disk(root + "/8:2")}
+	read, written, err := d.Transferred()
 	if err != nil || read != 11*512 || written != 202*512 {
 		t.Errorf("%d read, %d written, %v", read, written, err)
 	}
 	write("8:2", "1 2 3\n")
-	if _, _, err := (Disks{root: root, names: []string{"8:2"}}).Transferred(); err == nil {
+	if _, _, err := d.Transferred(); err == nil {
 		t.Error("a short line was taken")
 	}
 }

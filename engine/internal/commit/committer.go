@@ -29,8 +29,9 @@ type Committer struct {
 	keeper  *keeper
 	loop    background.Loop
 
-	turnMu sync.Mutex // held during a turn, and by Exclude
-	failed sync.Once
+	turnMu  sync.Mutex // held during a turn, and by Exclude
+	failed  sync.Once
+	spender spender
 
 	mu            sync.Mutex
 	queue         []*State

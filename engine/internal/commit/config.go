@@ -3,6 +3,7 @@ package commit
 import (
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/journal"
+	"kserver/internal/machine"
 	"kserver/pagecache"
 )
 
@@ -10,13 +11,17 @@ import (
 type Config struct {
 	// Device makes cold reads, compaction and the scrubber yield to rounds. It may be nil.
 	Device *pagecache.Commits
-	// Uring allows syncs by io_uring. Otherwise a round syncs SyncThreads files at a time.
+	// A round syncs SyncThreads files at a time. Uring allows syncs by io_uring, which may run more.
 	Uring       bool
 	SyncThreads int
 	// Threads returns how many goroutines share a round with so many appends.
 	Threads func(appends int) int
 	// AlwaysOverlap lets rounds overlap as on the slowest device, whatever the latency of this one is.
 	AlwaysOverlap bool
+	// Traffic reads the counters of the directory's block device. It is nil if there is none.
+	Traffic func() (machine.Traffic, error)
+	// MixRounds, if not nil, replaces the budget in tests: it says how many of a round's commits leave the journal.
+	MixRounds func(commits int) int
 	// OnFailed is called once, without a lock, when the directory is offline and no round runs.
 	OnFailed func(error)
 

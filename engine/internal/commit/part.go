@@ -58,6 +58,18 @@ func (c *part) bytes() (n int64) {
 	return n
 }
 
+// syncs is how many syncs it takes to make that durable without the journal.
+func (c *part) syncs() int {
+	n := len(c.ranges)
+	if c.syncNames {
+		n++
+	}
+	if c.syncParent {
+		n++
+	}
+	return n
+}
+
 // empty reports whether the previous round already covered everything. This happens when an append
 // between the start of a round and begin requests another round. The segments then need no sync,
 // unless the log is leaving the journal.

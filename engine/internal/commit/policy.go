@@ -6,7 +6,8 @@ import "time"
 // the journal feeds it with the times that writes have taken. The zero value suits a fast local disk.
 //
 // It needs no figures for IOPS or bandwidth, which a volume with a burst budget hides until they are used up. Instead,
-// background work is done in steps, one at a time, so a commit waits for at most one step whatever the limit is.
+// background work is done in steps, one at a time, so a commit waits for at most one step whatever the limit is. Once the
+// bandwidth is used up, budget takes commits out of the journal.
 type policy struct {
 	away    bool          // the journal has a device of its own
 	latency time.Duration // of a small write to an idle device: a low percentile of the frames
@@ -53,17 +54,29 @@ const (
 	awayStepTime = 50 * time.Millisecond
 )
 
+// asSmallWrite estimates how long a small write would have taken in place of one of so many bytes.
+func asSmallWrite(took time.Duration, bytes int64) time.Duration {
+	return took * deviceWriteBytes / time.Duration(deviceWriteBytes+bytes)
+}
+
+// lowPercentile returns the estimate of a device's latency after another sample. It is 0 before the first.
+func lowPercentile(latency, sample time.Duration) time.Duration {
+	switch {
+	case latency == 0:
+		return sample
+	case sample < latency:
+		return latency - (latency-sample)/8
+	}
+	return latency + min(sample-latency, latency)/256 // slowly, so that a queue is not taken for latency
+}
+
 // afterFrame returns the policy after the write of a journal frame.
 func (p policy) afterFrame(took time.Duration, bytes int64) policy {
-	sample := took * deviceWriteBytes / time.Duration(deviceWriteBytes+bytes)
-	switch {
-	case p.latency == 0:
-		p.latency, p.recent = sample, sample
-	case sample < p.latency:
-		p.latency -= (p.latency - sample) / 8
-	default: // slowly, so that a queue is not taken for latency
-		p.latency += min(sample-p.latency, p.latency) / 256
+	sample := asSmallWrite(took, bytes)
+	if p.latency == 0 {
+		p.recent = sample
 	}
+	p.latency = lowPercentile(p.latency, sample)
 	p.recent += (sample - p.recent) / 8
 	if p.calm = min(p.calm+1, maxFramesInFlight*calmFrames); p.recent > 2*p.latency {
 		p.calm = 0

@@ -146,6 +146,7 @@ func (r *round) syncSegments(sync bool) (err error) {
 	}
 	switch {
 	case !sync || len(targets) == 0:
+	case planted.Is(planted.MixedRoundUnsynced) && r.files > 0:
 	case names > disk.BulkSyncs: // thousands of new partitions at once
 		err = c.dir.FS.SyncAll(c.dir.Path)
 	default:

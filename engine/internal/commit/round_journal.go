@@ -22,14 +22,7 @@ func (c *part) syncsSaved(j *commitJournal, p policy, syncsAnyway bool) (syncs i
 		j.isAway() && c.log.owner.NeedsOwnDevice() {
 		return 0
 	}
-	syncs = len(c.ranges)
-	if c.syncNames {
-		syncs++
-	}
-	if c.syncParent {
-		syncs++
-	}
-	if !p.worthJournaling(syncs, c.bytes(), syncsAnyway) {
+	if syncs = c.syncs(); !p.worthJournaling(syncs, c.bytes(), syncsAnyway) {
 		return 0
 	}
 	return syncs
@@ -48,6 +41,10 @@ func (r *round) choose(ready bool) {
 		if n := m.syncsSaved(j, p, syncsAnyway); n > 0 {
 			m.wanted, saved, bytes = true, saved+n, bytes+m.bytes()
 		}
+	}
+	if !j.isAway() { // otherwise no device writes a byte twice
+		spent, spentBytes := r.spend()
+		saved, bytes = saved-spent, bytes-spentBytes
 	}
 	worth := p.worthAFrame(saved, bytes)
 	if worth && !ready {

@@ -113,7 +113,7 @@ func (s *Segment) Recover(recoveryPoint int64, interval int, valid func(epoch in
 	}
 	// After a failed sync, the page cache may hold data that is not on disk, so read from the disk.
 	if fd := f.Fd(); fd >= 0 && pos < s.Size() {
-		if err := pagecache.Drop(fd, pos, s.Size()-pos); err != nil {
+		if err := pagecache.DropAround(fd, pos, s.Size()-pos); err != nil {
 			return 0, 0, err
 		}
 	}

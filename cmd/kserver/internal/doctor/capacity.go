@@ -94,13 +94,23 @@ const largeBatch = 256 << 10
 // rate is the bytes per second that a volume takes in large writes.
 func (v Volume) rate() float64 { return min(v.Bandwidth, v.IOPS*largeBatch) }
 
+// smallRate is about the bytes per second that a volume with the journal takes in batches of 16 KiB, if no partition gets two of
+// them between syncs. The journal and the writeback after it average 160 KiB in an operation. Two operations that they leave can sync
+// a batch directly, which frees the bandwidth to journal half of another.
+func (v Volume) smallRate() float64 {
+	const operationBytes, batchBytes = 160 << 10, 16 << 10
+	written := min(v.Bandwidth, v.IOPS*operationBytes)
+	spareSyncs := (v.IOPS - written/operationBytes) / 2
+	return min(written/2+spareSyncs*batchBytes/2, 0.8*written) // a sync also rewrites a page
+}
+
 // judgeCapacity applies the model of docs/sizing.md. journal is zero if the journal is on the same volume.
 func judgeCapacity(b *configs.Broker, dir string, data, journal Volume) []Finding {
 	const caching = "write.caching=true on topics that may lose records in a power failure"
 	limits := ok("volume", fmt.Sprintf("%s: %s", dir, data))
 	carries := func(small float64, latency Volume, advice string) Finding {
 		return Finding{OK, capacityCheck, fmt.Sprintf(
-			"%s: at most %s of small batches or %s of large ones, replicas included; a sync takes %s",
+			"%s: about %s of small batches or %s of large ones, replicas included; a sync takes %s",
 			dir, megabytes(small), megabytes(data.rate()), milliseconds(latency.Latency)), advice}
 	}
 	var f Finding
@@ -112,8 +122,9 @@ func judgeCapacity(b *configs.Broker, dir string, data, journal Volume) []Findin
 		f = Finding{Warning, capacityCheck, fmt.Sprintf("%s: at most %s, and %.0f syncs of a partition per second", dir,
 			megabytes(data.rate()), data.IOPS/2), "delete log.journal.max.bytes, so that all partitions share one sync"}
 	case journal == Volume{}:
-		f = carries(data.rate()/2, data,
-			"small batches are written twice: for more, put log.journal.dir on another volume, or set "+caching)
+		f = carries(data.smallRate(), data,
+			"small batches cost two writes, or a sync each: for more, use batches above 16 KiB, "+
+				"put log.journal.dir on another volume, or set "+caching)
 	case journal.rate() < data.rate():
 		f = carries(journal.rate(), journal, "the journal's volume limits small batches: give it more bandwidth and IOPS, or set "+caching)
 	default:

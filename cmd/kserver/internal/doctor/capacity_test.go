@@ -26,12 +26,13 @@ func TestCapacity(t *testing.T) {
 		want     string
 	}{
 		{nil, Volumes{Data: data},
-			"60 MB/s of small batches or 120 MB/s of large ones, replicas included; a sync takes 1.00 ms small batches are"},
-		{nil, Volumes{Data: volume("3ms,100,120MB/s")}, "13 MB/s of small batches or 26 MB/s"},
+			"69 MB/s of small batches or 120 MB/s of large ones, replicas included; a sync takes 1.00 ms small batches cost"},
+		{nil, Volumes{Data: volume("3ms,100,120MB/s")}, "8 MB/s of small batches or 26 MB/s"},
+		{nil, Volumes{Data: volume("1ms,16000,60MB")}, "48 MB/s of small batches or 60 MB/s"},
 		{nil, Volumes{Data: data, Journal: volume("2ms,3000,200MB")}, "120 MB/s of small batches or 120 MB/s"},
 		{nil, Volumes{Data: data, Journal: volume("2ms,3000,80MB")},
 			"80 MB/s of small batches or 120 MB/s of large ones, replicas included; a sync takes 2"},
-		{[]string{"log.journal.dir", t.TempDir()}, Volumes{Data: data, Journal: data}, "60 MB/s of small batches"}, // the same device
+		{[]string{"log.journal.dir", t.TempDir()}, Volumes{Data: data, Journal: data}, "69 MB/s of small batches"}, // the same device
 		{[]string{"log.journal.dir", t.TempDir()}, Volumes{Data: data}, "its limits are unknown"},
 		{[]string{"log.write.caching", "true"}, Volumes{Data: data}, "at most 120 MB/s, replicas included; acknowledgements do not wait"},
 		{[]string{"log.journal.max.bytes", "0"}, Volumes{Data: data}, "1500 syncs of a partition per second"},

@@ -34,7 +34,7 @@ func journalDir(b *configs.Broker) []Finding {
 	for _, data := range b.Storage.Dirs {
 		if deviceOf(data) == deviceOf(dir) {
 			findings = append(findings, Finding{Warning, journalCheck, dir + " is on the same device as " + data,
-				"the device still writes small batches twice: use a volume of its own, or delete log.journal.dir"})
+				"the device still carries both the journal and the segments: use a volume of its own, or delete log.journal.dir"})
 		}
 	}
 	return findings

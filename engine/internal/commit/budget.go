@@ -1,0 +1,133 @@
+package commit
+
+import (
+	"math"
+	"time"
+
+	"kserver/internal/machine"
+)
+
+// budget decides how many commits that suit the journal are synced in their segments instead. A volume limits bytes and operations
+// separately. The journal saves operations by writing bytes twice, so it exhausts the bandwidth first. The rule is:
+//
+//	Sync just so many commits directly that the device stays a little below its bandwidth.
+//
+// With too few such syncs, the device is at its bandwidth. With too many, it runs out of operations, and transfers less. So the same
+// rule finds the best mix at full load, avoids a queue at a lower load, and leaves a light load to the journal.
+//
+// The bandwidth is known only once the device has been at that limit; see limitOf. Until then nothing changes, and that includes
+// devices that run out of operations first, or have no fixed limits. A budget is a value, and its methods are pure.
+type budget struct {
+	syncs     float64 // per second, that rounds may spend
+	bandwidth float64 // in bytes per second, or 0
+
+	latency   time.Duration // of an operation without a queue: a low percentile of the samples
+	last      load
+	lastLimit limit
+}
+
+// load is what a device has done per second during a sample, for all its users.
+type load struct{ bytes, operations float64 }
+
+// limit names a budget of a device.
+type limit int
+
+const (
+	noLimit limit = iota
+	bytesLimit
+	operationsLimit
+)
+
+const (
+	// sampleTime is the least time between two samples of the device's traffic. After staleTime, the load is another one.
+	sampleTime = 100 * time.Millisecond
+	staleTime  = 10 * sampleTime
+	// steadyChange is how much a rate at its limit may differ between two samples.
+	steadyChange = 0.03
+	// targetUse is the part of the bandwidth to aim at. It leaves room for the bursts of writeback.
+	targetUse = 0.92
+	// A sample changes the syncs by parts of the device's operations. gain applies to the distance from the target, and must be
+	// small against the noise of a sample. leap applies at the bandwidth, where that distance cannot grow.
+	gain, leap = 0.25, 0.2
+	// pageBytes is what a sync writes twice anyway, because the next append continues in the last page.
+	pageBytes = 4 << 10
+)
+
+// afterSample returns the budget after the device has done so much in the elapsed time.
+func (b budget) afterSample(t machine.Traffic, elapsed time.Duration) budget {
+	bytes := t.Read + t.Written
+	if t.Operations <= 0 || bytes <= 0 || t.Took < 0 || elapsed > staleTime { // idle, or a counter has wrapped
+		b.syncs, b.last, b.lastLimit = 0, load{}, noLimit
+		return b
+	}
+	now := load{float64(bytes) / elapsed.Seconds(), float64(t.Operations) / elapsed.Seconds()}
+	wait := asSmallWrite(t.Took/time.Duration(t.Operations), bytes/t.Operations)
+	b.latency = lowPercentile(b.latency, wait)
+	queue := wait > b.latency+min(b.latency, time.Millisecond)
+	at, confirmed := noLimit, noLimit
+	if queue {
+		at = limitOf(b.last, now)
+	}
+	if at == b.lastLimit {
+		confirmed = at
+	}
+	b.last, b.lastLimit, b.bandwidth = now, at, nextBandwidth(b.bandwidth, now.bytes, confirmed)
+	if b.bandwidth == 0 {
+		return b
+	}
+
+	// More syncs than operations cannot have been used, and would come all at once when the load changes.
+	b.syncs = min(b.syncs, now.operations)
+	use := now.bytes / b.bandwidth
+	if queue && at != operationsLimit && math.Abs(use-1) < steadyChange {
+		b.syncs += leap * (now.operations - b.syncs)
+	}
+	b.syncs = max(0, b.syncs+gain*(use-targetUse)*now.operations)
+	return b
+}
+
+// nextBandwidth returns the estimate of the bandwidth after a sample at some rate. A value that is too high only costs a queue, which
+// then corrects it. One that is too low would never show, so the estimate rises whenever it is in doubt.
+func nextBandwidth(bandwidth, rate float64, at limit) float64 {
+	switch {
+	case at == bytesLimit: // it falls in steps, because a steady load can look the same
+		return max(rate, 0.95*bandwidth)
+	case bandwidth == 0:
+		return 0
+	case at == operationsLimit: // more bandwidth would show only with fewer syncs
+		return 1.02 * bandwidth
+	}
+	return bandwidth + max(0, rate-0.9*bandwidth)/32
+}
+
+// limitOf returns the limit that a device with a queue is at, if two samples show it. The rate of a budget that is used up stays
+// the same, while the other rate follows the sizes of the writes. A mere maximum would not tell: every load has one, and a
+// volume exceeds its limits after a pause.
+func limitOf(before, after load) limit {
+	bytes, operations := math.Abs(before.bytes/after.bytes-1), math.Abs(before.operations/after.operations-1)
+	switch {
+	case bytes < min(steadyChange, operations/2):
+		return bytesLimit
+	case operations < min(steadyChange, bytes):
+		return operationsLimit
+	}
+	return noLimit
+}
+
+// allows returns how many syncs have accrued in so much time since a round last spent some.
+func (b budget) allows(since time.Duration) int {
+	return int(b.syncs * min(since, sampleTime).Seconds())
+}
+
+// worthSyncing returns how many commits of these sizes, largest first, save bandwidth if their segments are synced. Each sync
+// rewrites a page, and all share a write of the file system's own journal.
+func worthSyncing(sizes []int64) (n int) {
+	saved := int64(0)
+	for ; n < len(sizes) && sizes[n] > 2*pageBytes; n++ {
+		saved += sizes[n] - pageBytes
+	}
+	if saved < MinSoleBytes {
+		return 0
+	}
+	return n
+}
