@@ -61,8 +61,8 @@ var (
 	// this broker is a follower. Nothing was appended. Kafka code 6.
 	ErrFencedEpoch = errors.New("leader epoch is fenced")
 
-	// ErrUnexpectedOffset: AppendAsFollower got batches that do not continue the log or do not fit one
-	// segment, or the log does not end at AppendOptions.AtOffset.
+	// ErrUnexpectedOffset: AppendAsFollower got batches that do not continue the log, an append has more
+	// offsets than a segment, or the log does not end at AppendOptions.AtOffset.
 	ErrUnexpectedOffset = errors.New("batch does not continue the log")
 
 	// ErrCostly: validating the batch needs more work than AppendOptions.MaxDecompressed allows. Nothing was

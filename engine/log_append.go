@@ -408,10 +408,25 @@ func (l *Log) appendStored(b []byte, role fenceRole, leaderEpoch int32, g *Commi
 			FirstOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch,
 		}, nil
 	}
-	info, relaxedEnd, err := l.appendFollowerLocked(batches, role, leaderEpoch, l.cfg.Load(), g)
-	if err == nil && relaxedEnd >= 0 {
-		l.advanceDurable(relaxedEnd)
+	appendPart := func(part checkedBatches) (AppendInfo, error) {
+		info, relaxedEnd, err := l.appendFollowerLocked(part, role, leaderEpoch, l.cfg.Load(), g)
+		if err == nil && relaxedEnd >= 0 {
+			l.advanceDurable(relaxedEnd)
+		}
+		return info, err
 	}
+	sum := batches.summary()
+	if ondisk.FitsSegment(l.logEnd.Load(), sum.last) {
+		return appendPart(batches)
+	}
+	// Together, the batches could leave a gap that only the last of them justifies, and a truncation could remove that one.
+	var info AppendInfo
+	for _, batch := range batches.all() {
+		if info, err = appendPart(checkedBatches(batch)); err != nil {
+			break
+		}
+	}
+	info.FirstOffset = sum.first
 	return info, err
 }
 

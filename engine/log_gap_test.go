@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -14,10 +13,6 @@ import (
 // appendAt makes one append of a follower, with a batch of the given number of records at each offset.
 func appendAt(t *testing.T, l *Log, records int, offsets ...int64) {
 	t.Helper()
-	must(t, tryAppendAt(t, l, records, offsets...))
-}
-
-func tryAppendAt(t *testing.T, l *Log, records int, offsets ...int64) error {
 	var b []byte
 	for _, offset := range offsets {
 		batch := batchSpec{records: records}.build(t)
@@ -25,7 +20,7 @@ func tryAppendAt(t *testing.T, l *Log, records int, offsets ...int64) error {
 		b = append(b, batch...)
 	}
 	_, err := l.AppendAsFollower(b, 0)
-	return err
+	must(t, err)
 }
 
 func baseOffsets(t *testing.T, l *Log) (offsets []int64) {
@@ -40,7 +35,7 @@ func baseOffsets(t *testing.T, l *Log) (offsets []int64) {
 // Recovery, reads and inspection accept every gap that a roll leaves between two segments.
 func TestGapsNearTheLargestRelativeOffset(t *testing.T) {
 	const most, records = ondisk.MaxRelativeOffset, 10
-	appends := [][]int64{{100, most + 50}, {most - 100, most + 100}}
+	appends := [][]int64{{100, most + 50}, {most - 100, most + 100}, {5, 2 * most}}
 	for _, d := range []int64{-10, -9, 0, 1, 2, 10, 11} {
 		appends = append(appends, []int64{most + d})
 	}
@@ -103,13 +98,22 @@ func TestLostTailIsNoLegalGap(t *testing.T) {
 	}
 }
 
-// Recovery would truncate offsets that their segment cannot hold, so they are not acknowledged.
-func TestAppendWiderThanASegment(t *testing.T) {
-	m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true})
+// A gap stays legal when a truncation removes a part of its append.
+func TestTruncationAfterAGap(t *testing.T) {
+	const most = ondisk.MaxRelativeOffset
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
-	if err := tryAppendAt(t, l, 1, 5, 6+ondisk.MaxRelativeOffset); !errors.Is(err, ErrUnexpectedOffset) || l.LogEndOffset() != 0 {
-		t.Errorf("log end offset %d: %v", l.LogEndOffset(), err)
+	appendAt(t, l, 1, 0)
+	appendAt(t, l, 1, most-100, most+100)
+	must(t, l.TruncateTo(most))
+	appendAt(t, l, 1, most-99)
+	m.Step()
+	again := openManager(t, Config{FS: mem.Kill(), Stepped: true})
+	defer again.Close()
+	if got := baseOffsets(t, create(t, again, testTP, testLogConfig())); !slices.Equal(got, []int64{0, most - 100, most - 99}) {
+		t.Errorf("batches at %v", got)
 	}
 }
 
@@ -120,7 +124,7 @@ func TestTornAppendAfterAGap(t *testing.T) {
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
 	appendAt(t, l, 1, 0)
-	appendAt(t, l, 1, 100, ondisk.MaxRelativeOffset+50)
+	appendAt(t, l, 100, ondisk.MaxRelativeOffset-50)
 	killed, path := mem.Kill(), l.activeLocked().Path()
 	b, err := vfs.ReadFile(killed, path, 1<<20)
 	must(t, err)

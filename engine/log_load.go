@@ -179,6 +179,16 @@ func (l loader) run(unclean bool) error {
 			return err
 		}
 	}
+	for _, name := range files.Orphans { // a later segment with the same base offset would take their aborts for its own
+		if err := fsys.Remove(filepath.Join(l.path, name)); err != nil {
+			return err
+		}
+	}
+	if len(files.Orphans) > 0 {
+		if err := fsys.SyncDir(l.path); err != nil {
+			return err
+		}
+	}
 	segments, err := l.openSegments(files.Bases, checkpointed)
 	if err != nil {
 		return err

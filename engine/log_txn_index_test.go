@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -154,4 +155,123 @@ func TestAbortedTxnsOpenOnlyExistingIndexes(t *testing.T) {
 	must(t, fsys.Remove(txnIndex))
 	expectAborted(t, l, 1)
 	must(t, m.Close())
+}
+
+// openTxnLog opens the test partition on a file system.
+func openTxnLog(t *testing.T, fsys vfs.FS) (*LogManager, *Log) {
+	t.Helper()
+	m := openManager(t, Config{FS: fsys, Stepped: true})
+	l := create(t, m, testTP, DefaultLogConfig())
+	must(t, l.Load())
+	return m, l
+}
+
+// expectAbortsOfMarkers checks the transaction indexes against the markers in the log.
+func expectAbortsOfMarkers(t *testing.T, l *Log) {
+	t.Helper()
+	var want []int64
+	for _, b := range batches(t, readAll(t, l, 0)) {
+		if marker, ok := b.TxnMarker(); ok && !marker.Commit {
+			want = append(want, b.ProducerID())
+		}
+	}
+	expectAborted(t, l, want...)
+}
+
+// Rolls, checkpoints and truncations are interrupted by kills and power losses, several times for each log.
+func TestAbortsSurviveCrashes(t *testing.T) {
+	t.Parallel()
+	for _, seed := range seeds(t, 200) {
+		random, mem, pid := rand.New(rand.NewPCG(seed, 0)), vfs.NewMem(), int64(0)
+		for range 5 {
+			m, l := openTxnLog(t, mem)
+			if expectAbortsOfMarkers(t, l); t.Failed() {
+				t.Fatalf("KSERVER_CRASH_SEED=%d", seed)
+			}
+			for range random.IntN(30) {
+				switch pid++; random.IntN(10) {
+				case 0:
+					must(t, l.Seal())
+				case 1:
+					must(t, m.Checkpoint())
+				case 2:
+					must(t, l.TruncateTo(max(0, l.LogEndOffset()-random.Int64N(6))))
+				case 3, 4:
+					m.Step()
+				default:
+					abortTxn(t, l, pid)
+				}
+			}
+			if mem = mem.Kill(); random.IntN(3) > 0 {
+				mem = mem.Crash(random.Uint64())
+			}
+			must(t, m.Close())
+		}
+	}
+}
+
+// A truncation is killed after each operation. The follower then gets other records, in a segment with the same base offset.
+func TestTruncatedAbortsDoNotReturn(t *testing.T) {
+	for n, done := 0, false; !done; n++ {
+		mem := vfs.NewMem()
+		fault := vfs.NewFault(mem)
+		m, l := openTxnLog(t, fault)
+		abortTxn(t, l, 1)
+		must(t, l.Seal())
+		abortTxn(t, l, 2)
+		m.Step()
+		must(t, m.Checkpoint())
+		fault.CrashAfter(n)
+		done = l.TruncateTo(2) == nil
+		mem = mem.Kill()
+		_ = m.Close() // its disk may have crashed
+
+		m, l = openTxnLog(t, mem)
+		must(t, l.TruncateTo(2))
+		must(t, l.Seal())
+		appendBatch(t, l, batchSpec{pid: 2, txn: true})
+		appendMarker(t, l, markerBatch(t, 2, 0, true, 1))
+		must(t, m.Close())
+		m, l = openTxnLog(t, mem)
+		expectAborted(t, l, 1)
+		must(t, m.Close())
+	}
+}
+
+// An index without a checksum, as Kafka leaves it, is damaged. Its rebuild is interrupted by a power loss after each operation.
+func TestRebuildOfAnIndexIsAtomic(t *testing.T) {
+	for n, done := 0, false; !done; n++ {
+		mem := vfs.NewMem()
+		m, l := openTxnLog(t, mem)
+		abortTxn(t, l, 1)
+		dir, path := l.path, l.activeLocked().Txns.Path()
+		must(t, m.Close())
+		must(t, mem.Remove(filepath.Join(dir, ondisk.TxnChecksumsFile)))
+		must(t, vfs.ReplaceFileDurably(mem, dir, path, []byte{0}))
+
+		fault := vfs.NewFault(mem)
+		m, l = openTxnLog(t, fault)
+		fault.CrashAfter(n)
+		_, err := l.AbortedTxns(0, 2)
+		done, mem = err == nil, mem.Crash(uint64(n))
+		_ = m.Close() // its disk may have crashed
+
+		m, l = openTxnLog(t, mem)
+		expectAborted(t, l, 1)
+		must(t, m.Close())
+	}
+}
+
+// An index without a checksum disappears, and the next abort must not hide that.
+func TestAbortAfterALostIndex(t *testing.T) {
+	mem := vfs.NewMem()
+	m, l := openTxnLog(t, mem)
+	abortTxn(t, l, 1)
+	must(t, m.Close())
+	must(t, mem.Remove(filepath.Join(l.path, ondisk.TxnChecksumsFile)))
+	m, l = openTxnLog(t, mem)
+	defer m.Close()
+	must(t, mem.Remove(l.activeLocked().Txns.Path()))
+	abortTxn(t, l, 2)
+	expectAborted(t, l, 1, 2)
 }

@@ -19,6 +19,7 @@ type LogFiles struct {
 	FirstCopy    bool    // FirstCopyFile exists
 	RemotePart   bool    // RemotePartFile exists
 	Leftovers    []string
+	Orphans      []string // transaction indexes without a segment, left by interrupted deletions
 	Swaps        []string // files left by interrupted compactions
 }
 
@@ -51,6 +52,13 @@ func ListLogFiles(fsys vfs.FS, dir string) (files LogFiles, err error) {
 	}
 	sort.Slice(files.Bases, func(i, j int) bool { return files.Bases[i] < files.Bases[j] })
 	sort.Slice(files.Snapshots, func(i, j int) bool { return files.Snapshots[i] < files.Snapshots[j] })
+	files.TxnBases = slices.DeleteFunc(files.TxnBases, func(base int64) bool {
+		_, found := slices.BinarySearch(files.Bases, base)
+		if !found {
+			files.Orphans = append(files.Orphans, OffsetFileName(base)+TxnIndexSuffix)
+		}
+		return !found
+	})
 	return files, nil
 }
 

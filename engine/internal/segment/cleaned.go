@@ -61,7 +61,7 @@ func (s *Segment) FinishCleaned(aborted []index.AbortedTxn, firstWriteMs int64, 
 }
 
 // RenameCleaned calls rename, which publishes a compacted segment and gives its files their final names. Readers of the
-// transaction index wait meanwhile: they would take a missing file for an empty one.
+// transaction index wait meanwhile: they would take a missing file for a damaged one.
 func (s *Segment) RenameCleaned(rename func() error) error {
 	s.Txns.mu.Lock()
 	defer s.Txns.mu.Unlock()

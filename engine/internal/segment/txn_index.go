@@ -1,9 +1,11 @@
 package segment
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 
 	"kserver/engine/index"
@@ -17,12 +19,13 @@ import (
 type TransactionIndex struct {
 	segment *Segment
 
-	mu       sync.Mutex
-	pending  []index.AbortedTxn // not in the file yet
-	sum      index.TxnChecksum  // checksum of the file's known prefix
-	stored   bool               // the file was found by the load or written since, so it is damage if it is missing
-	cleaned  bool               // the file has the temporary name of a compaction
-	unsynced bool               // the file has changed and is not durable
+	mu        sync.Mutex
+	pending   []index.AbortedTxn // not in the file yet
+	sum       index.TxnChecksum  // checksum of the file's known prefix
+	unchecked bool               // entries were added after some that sum does not cover, such as those of Kafka
+	stored    bool               // the file was found by the load or written since, so it is damage if it is missing
+	cleaned   bool               // the file has the temporary name of a compaction
+	unsynced  bool               // the file has changed and is not durable
 }
 
 // Path returns the file's path. Only the segment's writer may call it without mu.
@@ -53,18 +56,20 @@ func (x *TransactionIndex) flushLocked() error {
 	if err != nil {
 		return err
 	}
-	x.stored = true
 	size, err := f.Size()
-	if err == nil {
+	lost := x.stored && size == 0 && !x.sum.Known
+	if x.stored = true; err == nil {
 		x.sum.Known = x.sum.Known || size == 0
-		var b []byte
-		for _, t := range x.pending {
-			b = t.AppendTo(b)
+		b := encodeTxns(x.pending)
+		if lost { // no checksum would show that, so give the file an invalid size
+			b = append(b, 0)
 		}
 		if _, err = f.WriteAt(b, size); err != nil {
 			_ = f.Truncate(size) // if a part of the write stays, the retry makes the index invalid, and it is rebuilt
-		} else if x.sum.Known && size == x.sum.Bytes { // a shorter file is damaged; a longer one has entries that Kafka added
+		} else if x.sum.Known && size == x.sum.Bytes {
 			x.sum.Add(b)
+		} else {
+			x.unchecked = true
 		}
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
@@ -111,36 +116,79 @@ func (x *TransactionIndex) ChecksummedEntries() int {
 	return int(x.sum.Bytes / index.TxnEntryBytes)
 }
 
-// Replace rewrites the file with txns, or removes it if txns is empty. The next checkpoint makes the
-// change durable.
+// Replace makes txns the entries, and removes the file if there are none. The next checkpoint makes the change durable. Until then a
+// crash leaves the old entries or the new ones: without a checksum, a missing or shorter file would look like one without aborts.
 func (x *TransactionIndex) Replace(txns []index.AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if err := x.segment.pool.fs.Remove(x.Path()); err != nil && !vfs.IsNotExist(err) {
-		return err
+	fsys := x.segment.pool.fs
+	if !x.stored || len(txns) == 0 {
+		if err := fsys.Remove(x.Path()); err != nil && !vfs.IsNotExist(err) {
+			return err
+		}
+		x.stored = false
+		x.noteContents(nil)
+		x.pending = txns
+		return x.flushLocked()
 	}
-	x.pending, x.sum, x.stored, x.unsynced = txns, index.TxnChecksum{Known: true}, false, true
-	return x.flushLocked()
+	b := encodeTxns(txns)
+	if old, _, _ := x.read(); !bytes.Equal(old, b) {
+		if err := vfs.ReplaceFileDurably(fsys, x.segment.Dir(), x.Path(), b); err != nil {
+			return err
+		}
+	}
+	x.noteContents(b)
+	return nil
 }
 
-// truncate drops the transactions whose marker is at or after end.
+// noteContents notes that the file has changed to b, which are all entries. mu is held.
+func (x *TransactionIndex) noteContents(b []byte) {
+	x.pending, x.sum, x.unchecked, x.unsynced = nil, index.TxnChecksum{Known: true}, false, true
+	x.sum.Add(b)
+}
+
+func encodeTxns(txns []index.AbortedTxn) (b []byte) {
+	for _, t := range txns {
+		b = t.AppendTo(b)
+	}
+	return b
+}
+
+// truncate drops the transactions whose marker is at or after end. It shortens the file in place, which needs no space.
 func (x *TransactionIndex) truncate(end int64) error {
-	txns, err := x.Entries()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	dropped := func(t index.AbortedTxn) bool { return t.LastOffset >= end }
+	x.pending = slices.DeleteFunc(x.pending, dropped)
+	b, txns, err := x.read()
 	if errors.Is(err, index.ErrDamaged) {
 		return nil // the next read detects this and rebuilds the index
 	}
+	kept := slices.IndexFunc(txns, dropped)
+	if err != nil || kept < 0 {
+		return err
+	}
+	b = b[:kept*index.TxnEntryBytes]
+	if err := x.shorten(int64(len(b))); err != nil {
+		return err
+	}
+	x.noteContents(b)
+	return nil
+}
+
+// shorten syncs the file, because recovery does not examine a segment that the truncation has sealed. The caller syncs the directory.
+func (x *TransactionIndex) shorten(size int64) error {
+	fsys := x.segment.pool.fs
+	if size == 0 {
+		err := fsys.Remove(x.Path())
+		x.stored = err != nil
+		return err
+	}
+	f, err := fsys.OpenReadWrite(x.Path(), false)
 	if err != nil {
 		return err
 	}
-	for i, t := range txns {
-		if t.LastOffset >= end {
-			if err := x.Replace(txns[:i]); !vfs.IsExhausted(err) { // otherwise the entries are pending
-				return err
-			}
-			break
-		}
-	}
-	return nil
+	return errors.Join(f.Truncate(size), f.Sync(), f.Close())
 }
 
 // ToSync writes the pending entries and reports whether the caller must sync the file.
@@ -150,14 +198,13 @@ func (x *TransactionIndex) ToSync() (bool, error) {
 	if err := x.flushLocked(); err != nil || !x.unsynced {
 		return false, err
 	}
-	if !x.sum.Known { // a file written by Kafka, to which kserver added an entry
+	if x.unchecked {
 		b, _, err := x.read()
 		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return false, err
 		}
 		if err == nil {
-			x.sum.Known = true
-			x.sum.Add(b)
+			x.noteContents(b)
 		}
 	}
 	x.unsynced = false
