@@ -145,8 +145,8 @@ type Config struct {
 	journalFiles int
 	// mixRounds is commit.Config.MixRounds.
 	mixRounds func(commits int) int
-	// SyncThreads is how many files a commit round syncs at a time; default one for each core and at least
-	// 32, because a sync mostly waits for the device; range 1..64. io_uring syncs at least four for each core.
+	// SyncThreads is how many files a commit round syncs at a time without io_uring; default one for each
+	// core and at least 4, range 1..64.
 	SyncThreads int
 	// CommitThreads is the most goroutines that share the work of one commit round; default one for every
 	// two cores, range 1..64. With Stepped, the default is 1.
@@ -184,7 +184,7 @@ func (c *Config) EnsureDefaults() {
 		c.MaxProducers = int(min(memory>>12, math.MaxInt32))
 	}
 	setDefault(&c.MaxOpenFiles, 4096)
-	setDefault(&c.SyncThreads, min(max(32, machine.Cores()), maxThreads))
+	setDefault(&c.SyncThreads, min(max(4, machine.Cores()), maxThreads))
 	setDefault(&c.appendsPerThread, 32)
 	setDefault(&c.ScrubInterval, 7*24*time.Hour)
 	setDefault(&c.ScrubBytesPerSecond, 8<<20)

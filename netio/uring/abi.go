@@ -52,7 +52,6 @@ const (
 	sqCQOverflow = 1 << 1  // in the submission queue's flags: the kernel holds completions that did not fit
 
 	registerProbe        = 8
-	registerMaxWorkers   = 19
 	registerRingFDs      = 20
 	unregisterRingFDs    = 21
 	registerBufferRing   = 22

@@ -2,10 +2,6 @@ package uring
 
 import (
 	"fmt"
-	"runtime"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 )
 
 // Bounds and defaults of Options.
@@ -25,17 +21,6 @@ type Options struct {
 	CQEntries uint32
 	// AnyThread allows calls from any thread, one at a time. It disables the faster single-issuer setup.
 	AnyThread bool
-	// Workers is how many blocking file operations of one thread, such as syncs, should run at a time. The kernel's default of
-	// four for each core is never lowered.
-	Workers int
-}
-
-// allowWorkers applies Workers to a new ring. If the kernel refuses, its default is only slower.
-func (o *Options) allowWorkers(fd int) {
-	if o.Workers > 4*runtime.NumCPU() {
-		limits := [2]uint32{uint32(o.Workers), 0} // for files; 0 keeps the limit for sockets
-		_, _, _ = unix.Syscall6(unix.SYS_IO_URING_REGISTER, uintptr(fd), registerMaxWorkers, uintptr(unsafe.Pointer(&limits)), 2, 0, 0)
-	}
 }
 
 func (o *Options) ensureDefaults() error {

@@ -68,7 +68,6 @@ func New(o Options) (*Ring, error) {
 	if err := r.mapQueues(&p); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
-	o.allowWorkers(fd)
 	if !o.AnyThread {
 		if err := r.registerSelf(); err != nil {
 			return nil, errors.Join(err, r.Close())

@@ -54,7 +54,6 @@ func New(o Options) (*Ring, error) {
 		r.g = giouring.NewRing()
 		if err = r.g.QueueInitParams(o.Entries, (*giouring.Params)(unsafe.Pointer(&p))); err == nil {
 			r.flags, r.waitFlags = p.flags, p.waitFlags()
-			o.allowWorkers(r.g.RingFd())
 			return r, nil
 		}
 		if !errors.Is(err, unix.EINVAL) {

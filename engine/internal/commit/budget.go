@@ -20,6 +20,8 @@ import (
 type budget struct {
 	syncs     float64 // per second, that rounds may spend
 	bandwidth float64 // in bytes per second, or 0
+	raise     float64 // the part by which the bandwidth may have grown since the device was last at that limit
+	raises    int     // samples with syncs since then
 
 	latency   time.Duration // of an operation without a queue: a low percentile of the samples
 	last      load
@@ -64,40 +66,38 @@ func (b budget) afterSample(t machine.Traffic, elapsed time.Duration) budget {
 	wait := asSmallWrite(t.Took/time.Duration(t.Operations), bytes/t.Operations)
 	b.latency = lowPercentile(b.latency, wait)
 	queue := wait > b.latency+min(b.latency, time.Millisecond)
-	at, confirmed := noLimit, noLimit
+	at := noLimit
 	if queue {
 		at = limitOf(b.last, now)
 	}
-	if at == b.lastLimit {
-		confirmed = at
+	confirmed := at == b.lastLimit
+	if b.last, b.lastLimit = now, at; confirmed && at == bytesLimit {
+		b.bandwidth = max(now.bytes, 0.95*b.bandwidth) // it falls in steps, because a steady load can look the same
 	}
-	b.last, b.lastLimit, b.bandwidth = now, at, nextBandwidth(b.bandwidth, now.bytes, confirmed)
 	if b.bandwidth == 0 {
 		return b
 	}
+	full := queue && at != operationsLimit && math.Abs(now.bytes/b.bandwidth-1) < steadyChange
+
+	// The bandwidth may have been raised, which shows only with fewer syncs. So the target rises until the limit shows again.
+	switch {
+	case full && at == bytesLimit:
+		b.raise, b.raises = 0, 0
+	case b.syncs == 0:
+	case confirmed && at == operationsLimit:
+		b.raise += 0.02 * (1 + b.raise)
+	default: // as in TCP's CUBIC, first slowly and then fast: by 8 % within 8 s, and fourfold within 17
+		b.raises++
+		b.raise += min(math.Pow(float64(b.raises)/500, 3), 0.05) * (1 + b.raise)
+	}
 
 	// More syncs than operations cannot have been used, and would come all at once when the load changes.
-	b.syncs = min(b.syncs, now.operations)
-	use := now.bytes / b.bandwidth
-	if queue && at != operationsLimit && math.Abs(use-1) < steadyChange {
+	if b.syncs = min(b.syncs, now.operations); full {
 		b.syncs += leap * (now.operations - b.syncs)
 	}
+	use := now.bytes / (b.bandwidth * (1 + b.raise))
 	b.syncs = max(0, b.syncs+gain*(use-targetUse)*now.operations)
 	return b
-}
-
-// nextBandwidth returns the estimate of the bandwidth after a sample at some rate. A value that is too high only costs a queue, which
-// then corrects it. One that is too low would never show, so the estimate rises whenever it is in doubt.
-func nextBandwidth(bandwidth, rate float64, at limit) float64 {
-	switch {
-	case at == bytesLimit: // it falls in steps, because a steady load can look the same
-		return max(rate, 0.95*bandwidth)
-	case bandwidth == 0:
-		return 0
-	case at == operationsLimit: // more bandwidth would show only with fewer syncs
-		return 1.02 * bandwidth
-	}
-	return bandwidth + max(0, rate-0.9*bandwidth)/32
 }
 
 // limitOf returns the limit that a device with a queue is at, if two samples show it. The rate of a budget that is used up stays

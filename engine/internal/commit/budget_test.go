@@ -166,11 +166,25 @@ func TestBudgetSpendsOnlyWhatALoadNeeds(t *testing.T) {
 	}
 }
 
+// Few producers wait for each round, so syncs that are no longer needed slow them down without any queue at the device.
+func TestBudgetNoticesMoreBandwidth(t *testing.T) {
+	for _, d := range []deviceModel{deviceModels["cloud"], {latency: 2 * time.Millisecond, iops: 16_000, bandwidth: 64 << 20}} {
+		m := idleModel(d, 1)
+		if m.inFlight = 40; m.run(10*time.Second).syncs == 0 {
+			t.Fatal("the device was not full")
+		}
+		m.device.bandwidth *= 8
+		if got := m.run(40 * time.Second); got.syncs > int(d.iops)/10 {
+			t.Errorf("%+v, %+v", got, m.budget)
+		}
+	}
+}
+
 // A steady load can look like the limit while the device is slow for another reason. That mistake must not last.
 func TestBudgetCorrectsAWrongBandwidth(t *testing.T) {
 	m := idleModel(deviceModel{latency: time.Millisecond, iops: 100_000, bandwidth: 1 << 30}, 1)
-	m.budget.bandwidth, m.offered = 20e6, 200e6
-	if got := m.run(5 * time.Minute); got.syncs > 100 {
+	m.budget.bandwidth, m.offered = 100e6, 200e6
+	if got := m.run(40 * time.Second); got.syncs > 0 {
 		t.Errorf("%+v, %+v", got, m.budget)
 	}
 }
@@ -191,42 +205,62 @@ func TestWorthSyncing(t *testing.T) {
 	}
 }
 
+// meteredBench is a bench whose device has counters.
+type meteredBench struct {
+	*bench
+	traffic machine.Traffic
+	failure error
+}
+
+// round commits to all logs after the device has done some operations, and returns the logs that were synced directly.
+func (b *meteredBench) round(elapsed time.Duration, operations int64, each time.Duration) (synced []int) {
+	b.dir.Clock.(*clock.Manual).Advance(elapsed)
+	b.traffic.Operations += operations
+	b.traffic.Written += 100 << 10
+	b.traffic.Took += time.Duration(operations) * each
+	for i, l := range b.logs {
+		b.append(int64(40+i)<<10, l)
+	}
+	b.Step()
+	for i, l := range b.logs {
+		if l.End() != l.appends {
+			b.t.Fatalf("log %d is not durable", i)
+		} else if l.RecoveryPoint() == l.appends {
+			synced = append(synced, i)
+		}
+	}
+	return synced
+}
+
 // Rounds read the device's counters, and sync their largest commits while it is at its bandwidth.
 func TestRoundsSpendTheBudget(t *testing.T) {
-	b := newBench(t, 8, MinJournalFiles<<20)
-	var traffic machine.Traffic
-	var failure error
-	b.cfg.Traffic = func() (machine.Traffic, error) { return traffic, failure }
-	// round returns the logs that were synced directly, after the device has done so many operations.
-	round := func(operations int64, each time.Duration) (synced []int) {
-		b.dir.Clock.(*clock.Manual).Advance(sampleTime)
-		traffic.Operations += operations
-		traffic.Written += 100 << 10
-		traffic.Took += time.Duration(operations) * each
-		for i, l := range b.logs {
-			b.append(int64(40+i)<<10, l)
-		}
-		b.Step()
-		for i, l := range b.logs {
-			if l.End() != l.appends {
-				t.Fatalf("log %d is not durable", i)
-			} else if l.RecoveryPoint() == l.appends {
-				synced = append(synced, i)
+	const queued = 9 * time.Millisecond
+	// fill returns the logs that are synced directly in the first round at the limit.
+	fill := func(journalDir string) (*meteredBench, []int) {
+		b := &meteredBench{bench: newBench(t, 8, MinJournalFiles<<20)}
+		b.cfg.JournalDir, b.cfg.Traffic = journalDir, func() (machine.Traffic, error) { return b.traffic, b.failure }
+		for i := range int64(5) {
+			if synced := b.round(sampleTime, 10+i, time.Millisecond); synced != nil {
+				t.Fatalf("without a queue, %v were synced", synced)
 			}
 		}
-		return synced
+		b.round(sampleTime, 10, queued)
+		return b, b.round(sampleTime, 15, queued)
 	}
-	for i := range int64(5) {
-		if synced := round(10+i, time.Millisecond); synced != nil {
-			t.Fatalf("without a queue, %v were synced", synced)
+	if _, synced := fill("/data"); synced != nil {
+		t.Errorf("with the journal on another device, %v were synced", synced)
+	}
+	for name, next := range map[string]func(*meteredBench) []int{
+		"at once":          func(b *meteredBench) []int { return b.round(time.Millisecond, 1, queued) },
+		"after a pause":    func(b *meteredBench) []int { return b.round(2*staleTime, 3000, queued) },
+		"without counters": func(b *meteredBench) []int { b.failure = syscall.EMFILE; return b.round(sampleTime, 10, queued) },
+	} {
+		b, synced := fill("")
+		if !slices.Equal(synced, []int{5, 6, 7}) || b.Stats().Journal.Bypassed != 3 {
+			t.Errorf("at the limit, %v were synced: %+v", synced, b.Stats().Journal)
 		}
-	}
-	round(10, 9*time.Millisecond)
-	if synced := round(15, 9*time.Millisecond); !slices.Equal(synced, []int{5, 6, 7}) {
-		t.Errorf("at the limit, %v were synced", synced)
-	}
-	failure = syscall.EMFILE
-	if synced := round(10, 9*time.Millisecond); synced != nil {
-		t.Errorf("without counters, %v were synced", synced)
+		if synced := next(b); synced != nil {
+			t.Errorf("%s, %v were synced", name, synced)
+		}
 	}
 }

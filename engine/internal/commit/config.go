@@ -11,7 +11,7 @@ import (
 type Config struct {
 	// Device makes cold reads, compaction and the scrubber yield to rounds. It may be nil.
 	Device *pagecache.Commits
-	// A round syncs SyncThreads files at a time. Uring allows syncs by io_uring, which may run more.
+	// Uring allows syncs by io_uring. Otherwise a round syncs SyncThreads files at a time.
 	Uring       bool
 	SyncThreads int
 	// Threads returns how many goroutines share a round with so many appends.

@@ -60,7 +60,7 @@ type commitJournal struct {
 
 	openSegments atomic.Int64 // segments whose files stay open until the flush
 
-	rounds, bytes, refused, flushes atomic.Uint64
+	rounds, bytes, refused, bypassed, flushes atomic.Uint64
 }
 
 // journalFile is one preallocated file.
@@ -224,16 +224,18 @@ type JournalStats struct {
 	Bytes  uint64 // bytes written, including frame headers and padding
 	// Refused counts the times that the journal could not take records. Their segments were synced instead.
 	Refused uint64
-	Flushes uint64 // times that the journaled segments were synced
-	Size    int64  // bytes of its files
-	Failed  bool   // its own device has failed
+	// Bypassed counts the commits that suited the journal, and were synced directly to save the device's bandwidth.
+	Bypassed uint64
+	Flushes  uint64 // times that the journaled segments were synced
+	Size     int64  // bytes of its files
+	Failed   bool   // its own device has failed
 }
 
 func (j *commitJournal) stats() JournalStats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return JournalStats{
-		Rounds: j.rounds.Load(), Bytes: j.bytes.Load(), Refused: j.refused.Load(), Flushes: j.flushes.Load(),
-		Size: int64(len(j.files)) * j.fileBytes, Failed: j.failed.Load(),
+		Rounds: j.rounds.Load(), Bytes: j.bytes.Load(), Refused: j.refused.Load(), Bypassed: j.bypassed.Load(),
+		Flushes: j.flushes.Load(), Size: int64(len(j.files)) * j.fileBytes, Failed: j.failed.Load(),
 	}
 }

@@ -20,6 +20,7 @@ type round struct {
 	invalidations []invalidation
 	asked, began  time.Time // when the first log was enqueued, and when the queue was taken
 	dropsJournal  bool      // the journal was broken when the round began
+	spent         bool      // the budget has taken commits out of the journal
 	threads       int       // goroutines that share the work on the logs
 
 	parts   []part // one for each log
@@ -40,7 +41,7 @@ type round struct {
 func (r *round) prepare() {
 	j := r.c.journal
 	ready := j.ready.Load() // before the capture; see Suspend
-	r.dropsJournal = j.broken.Load()
+	r.dropsJournal, r.spent = j.broken.Load(), false
 	r.parts, r.files = slices.Grow(r.parts[:0], len(r.logs))[:len(r.logs)], 0
 	for i, l := range r.logs {
 		r.parts[i].log = l
@@ -149,6 +150,8 @@ func (r *round) syncSegments(sync bool) (err error) {
 	case planted.Is(planted.MixedRoundUnsynced) && r.files > 0:
 	case names > disk.BulkSyncs: // thousands of new partitions at once
 		err = c.dir.FS.SyncAll(c.dir.Path)
+	case r.spent:
+		err = c.dir.Sync(max(spentSyncThreads, c.cfg.SyncThreads), targets...)
 	default:
 		if err = c.syncer.syncRound(targets); err != nil && planted.Is(planted.SyncRetried) {
 			err = c.syncer.syncRound(targets)

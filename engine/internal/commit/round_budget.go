@@ -10,6 +10,10 @@ import (
 
 // This file is the part of a round that feeds and spends the budget.
 
+// spentSyncThreads is how many of the budget's syncs run at a time, at least: they wait for a volume, not for a core. They do not use
+// io_uring, which would keep that many workers for each thread that has run a round.
+const spentSyncThreads = 16
+
 // spender is the state of that between rounds. Committer.turnMu guards it.
 type spender struct {
 	budget    budget
@@ -38,7 +42,6 @@ func (s *spender) sample(read func() (machine.Traffic, error), now time.Time) {
 // syncs that the round no longer saves, and their bytes.
 func (r *round) spend() (syncs int, bytes int64) {
 	cfg, s := &r.c.cfg, &r.c.spender
-	s.sample(cfg.Traffic, r.began)
 	allowed := s.budget.allows(r.began.Sub(s.spentAt))
 	if allowed <= 0 && cfg.MixRounds == nil {
 		return 0, 0
@@ -59,5 +62,7 @@ func (r *round) spend() (syncs int, bytes int64) {
 	for _, m := range s.parts[:syncs] {
 		m.wanted, bytes, s.spentAt = false, bytes+m.bytes(), r.began
 	}
+	r.spent = syncs > 0
+	r.c.journal.bypassed.Add(uint64(syncs))
 	return syncs, bytes
 }

@@ -43,6 +43,9 @@ func (r *round) choose(ready bool) {
 		}
 	}
 	if !j.isAway() { // otherwise no device writes a byte twice
+		r.c.spender.sample(r.c.cfg.Traffic, r.began)
+	}
+	if ready {
 		spent, spentBytes := r.spend()
 		saved, bytes = saved-spent, bytes-spentBytes
 	}

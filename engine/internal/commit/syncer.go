@@ -63,7 +63,7 @@ func (r *syncer) syncRound(targets []disk.SyncTarget) error {
 // throughput.
 func (r *syncer) open() bool {
 	if r.ring == nil && !r.refused {
-		ring, err := uring.New(uring.Options{AnyThread: true, Workers: r.threads})
+		ring, err := uring.New(uring.Options{AnyThread: true})
 		r.ring, r.refused = ring, err != nil && !vfs.IsShortage(err)
 	}
 	return r.ring != nil
