@@ -74,16 +74,15 @@ func (b budget) afterSample(t machine.Traffic, elapsed time.Duration) budget {
 	if b.last, b.lastLimit = now, at; confirmed && at == bytesLimit {
 		b.bandwidth = max(now.bytes, 0.95*b.bandwidth) // it falls in steps, because a steady load can look the same
 	}
-	if b.bandwidth == 0 {
+	full := queue && at != operationsLimit && math.Abs(now.bytes-b.bandwidth) < steadyChange*b.bandwidth
+	if b.syncs == 0 && !full { // a burst of writeback is no reason to begin
 		return b
 	}
-	full := queue && at != operationsLimit && math.Abs(now.bytes/b.bandwidth-1) < steadyChange
 
 	// The bandwidth may have been raised, which shows only with fewer syncs. So the target rises until the limit shows again.
 	switch {
 	case full && at == bytesLimit:
 		b.raise, b.raises = 0, 0
-	case b.syncs == 0:
 	case confirmed && at == operationsLimit:
 		b.raise += 0.02 * (1 + b.raise)
 	default: // as in TCP's CUBIC, first slowly and then fast: by 8 % within 8 s, and fourfold within 17

@@ -14,7 +14,7 @@ import (
 // io_uring, which would keep that many workers for each thread that has run a round.
 const spentSyncThreads = 16
 
-// spender is the state of that between rounds. Committer.turnMu guards it.
+// spender holds the budget between rounds. Committer.turnMu guards it.
 type spender struct {
 	budget    budget
 	traffic   machine.Traffic // of the last sample
