@@ -379,7 +379,7 @@ func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producer.B
 // batch may have a newer one.
 //
 // Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On
-// error, no part of b is in the log.
+// error, no part of b is in the log, unless b reaches 2^31 offsets past the log end: then its first batches may be.
 func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) {
 	return l.appendStored(b, following, leaderEpoch, nil)
 }

@@ -275,3 +275,39 @@ func TestAbortAfterALostIndex(t *testing.T) {
 	abortTxn(t, l, 2)
 	expectAborted(t, l, 1, 2)
 }
+
+// Kafka leaves empty indexes, and must be able to read what is appended to them.
+func TestAbortAfterAnEmptyIndex(t *testing.T) {
+	mem := vfs.NewMem()
+	m, l := openTxnLog(t, mem)
+	appendBatch(t, l, batchSpec{})
+	path := l.activeLocked().Txns.Path()
+	must(t, m.Close())
+	must(t, vfs.WriteFile(mem, path, nil))
+	m, l = openTxnLog(t, mem)
+	abortTxn(t, l, 1)
+	must(t, m.Close())
+	if info, err := mem.Stat(path); err != nil || info.Size != index.TxnEntryBytes {
+		t.Errorf("%+v, %v", info, err)
+	}
+}
+
+// On a full disk a rebuilt index is served from memory, and stored later.
+func TestRebuildOnAFullDisk(t *testing.T) {
+	fault := vfs.NewFault(vfs.NewMem())
+	m, l := openTxnLog(t, fault)
+	defer m.Close()
+	abortTxn(t, l, 1)
+	path := l.activeLocked().Txns.Path()
+	must(t, vfs.WriteFile(fault, path, []byte{0}))
+	fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "*.txnindex*", Err: syscall.ENOSPC})
+	expectAborted(t, l, 1)
+	abortTxn(t, l, 2)
+	expectAborted(t, l, 1, 2)
+	fault.ClearRules()
+	m.Step()
+	must(t, m.Checkpoint())
+	if info, err := fault.Stat(path); err != nil || info.Size != 2*index.TxnEntryBytes {
+		t.Errorf("%+v, %v", info, err)
+	}
+}

@@ -46,6 +46,7 @@ func PlanReturn(o Options) (*Plan, error) {
 	if err := errors.Join(p.requireCleanShutdown("start kserver on it and stop it"), p.requireNoJournal(), p.probeLocks()); err != nil {
 		return nil, err
 	}
+	p.requireTxnIndexes(found)
 	if owner == ownedByKserver {
 		return p, p.planExport()
 	}
@@ -104,6 +105,19 @@ func (p *Plan) requireNoJournal() error {
 		}
 	}
 	return nil
+}
+
+// requireTxnIndexes refuses damaged transaction indexes. Kafka does not rebuild them, and would serve aborted records.
+func (p *Plan) requireTxnIndexes(found map[engine.TopicPartition]foundPartition) {
+	byName := func(a, b engine.TopicPartition) int { return strings.Compare(a.String(), b.String()) }
+	for _, tp := range slices.SortedFunc(maps.Keys(found), byName) {
+		for _, problem := range found[tp].Problems {
+			if strings.HasSuffix(problem.File, ".txnindex") {
+				p.addFinding(Refusal, filepath.Join(p.o.Dirs[found[tp].dir], tp.String(), problem.File),
+					"is damaged: start kserver, and read the partition from this broker with read_committed, which rebuilds the index")
+			}
+		}
+	}
 }
 
 // checkTopicsForKafka refuses tiered topics, whose remote records Kafka cannot read, and names the

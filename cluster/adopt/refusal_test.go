@@ -332,6 +332,15 @@ func TestGivingBackRefuses(t *testing.T) {
 		"journal left": {func(t *testing.T, fsys *vfs.Mem) {
 			must(t, fsys.MkdirAll(filepath.Join(goldenDir, journal.DirName)))
 		}, "records that are not in the segments"},
+		"transaction index damaged": {func(t *testing.T, fsys *vfs.Mem) {
+			entries, err := fsys.List(goldenDir)
+			must(t, err)
+			for _, e := range entries {
+				if e.Dir && strings.HasSuffix(e.Name, "-0") && !strings.HasPrefix(e.Name, "_") {
+					must(t, vfs.WriteFile(fsys, filepath.Join(goldenDir, e.Name, "00000000000000000000.txnindex"), []byte{0}))
+				}
+			}
+		}, "rebuilds the index"},
 		"Kafka's log damaged": {func(t *testing.T, fsys *vfs.Mem) {
 			l, err := fsys.List(filepath.Join(goldenDir, keptDir))
 			must(t, err)

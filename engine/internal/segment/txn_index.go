@@ -24,6 +24,8 @@ type TransactionIndex struct {
 	sum       index.TxnChecksum  // checksum of the file's known prefix
 	unchecked bool               // entries were added after some that sum does not cover, such as those of Kafka
 	stored    bool               // the file was found by the load or written since, so it is damage if it is missing
+	lost      bool               // the file was missing at an append, and lacks the earlier entries
+	outdated  bool               // the file could not be replaced yet, and pending holds all entries
 	cleaned   bool               // the file has the temporary name of a compaction
 	unsynced  bool               // the file has changed and is not durable
 }
@@ -49,21 +51,25 @@ func (x *TransactionIndex) Append(t index.AbortedTxn) error {
 }
 
 func (x *TransactionIndex) flushLocked() error {
-	if len(x.pending) == 0 {
+	fsys := x.segment.pool.fs
+	switch {
+	case x.outdated:
+		return x.rewrite()
+	case len(x.pending) == 0:
 		return nil
+	case x.stored && !x.sum.Known: // no checksum would show that the file is a new one
+		_, err := fsys.Stat(x.Path())
+		x.lost = x.lost || vfs.IsNotExist(err)
 	}
-	f, err := x.segment.pool.fs.OpenReadWrite(x.Path(), true)
+	f, err := fsys.OpenReadWrite(x.Path(), true)
 	if err != nil {
 		return err
 	}
+	x.stored = true
 	size, err := f.Size()
-	lost := x.stored && size == 0 && !x.sum.Known
-	if x.stored = true; err == nil {
+	if err == nil {
 		x.sum.Known = x.sum.Known || size == 0
 		b := encodeTxns(x.pending)
-		if lost { // no checksum would show that, so give the file an invalid size
-			b = append(b, 0)
-		}
 		if _, err = f.WriteAt(b, size); err != nil {
 			_ = f.Truncate(size) // if a part of the write stays, the retry makes the index invalid, and it is rebuilt
 		} else if x.sum.Known && size == x.sum.Bytes {
@@ -81,7 +87,12 @@ func (x *TransactionIndex) flushLocked() error {
 
 // read returns the file's contents and its entries, or index.ErrDamaged if the file is damaged. mu is held.
 func (x *TransactionIndex) read() (b []byte, txns []index.AbortedTxn, err error) {
-	if x.stored {
+	switch {
+	case x.outdated:
+		return nil, nil, nil
+	case x.lost:
+		return nil, nil, fmt.Errorf("%w: %s has disappeared", index.ErrDamaged, x.Path())
+	case x.stored:
 		b, err = vfs.ReadFile(x.segment.pool.fs, x.Path(), index.MaxTxnFileBytes(x.segment.Size()))
 	}
 	switch {
@@ -131,11 +142,22 @@ func (x *TransactionIndex) Replace(txns []index.AbortedTxn) error {
 		x.pending = txns
 		return x.flushLocked()
 	}
-	b := encodeTxns(txns)
-	if old, _, _ := x.read(); !bytes.Equal(old, b) {
-		if err := vfs.ReplaceFileDurably(fsys, x.segment.Dir(), x.Path(), b); err != nil {
-			return err
-		}
+	if old, _, err := x.read(); err == nil && bytes.Equal(old, encodeTxns(txns)) {
+		x.noteContents(old)
+		return nil
+	}
+	x.pending, x.outdated = txns, true
+	if err := x.rewrite(); !vfs.IsExhausted(err) { // otherwise the entries are pending
+		return err
+	}
+	return nil
+}
+
+// rewrite replaces an outdated file with the pending entries. mu is held.
+func (x *TransactionIndex) rewrite() error {
+	b := encodeTxns(x.pending)
+	if err := vfs.ReplaceFileDurably(x.segment.pool.fs, x.segment.Dir(), x.Path(), b); err != nil {
+		return err
 	}
 	x.noteContents(b)
 	return nil
@@ -143,7 +165,8 @@ func (x *TransactionIndex) Replace(txns []index.AbortedTxn) error {
 
 // noteContents notes that the file has changed to b, which are all entries. mu is held.
 func (x *TransactionIndex) noteContents(b []byte) {
-	x.pending, x.sum, x.unchecked, x.unsynced = nil, index.TxnChecksum{Known: true}, false, true
+	x.pending, x.sum, x.unsynced = nil, index.TxnChecksum{Known: true}, true
+	x.unchecked, x.lost, x.outdated = false, false, false
 	x.sum.Add(b)
 }
 
@@ -176,13 +199,15 @@ func (x *TransactionIndex) truncate(end int64) error {
 	return nil
 }
 
-// shorten syncs the file, because recovery does not examine a segment that the truncation has sealed. The caller syncs the directory.
+// shorten is durable at once, because recovery does not examine a segment that the truncation has sealed.
 func (x *TransactionIndex) shorten(size int64) error {
 	fsys := x.segment.pool.fs
 	if size == 0 {
-		err := fsys.Remove(x.Path())
-		x.stored = err != nil
-		return err
+		if err := fsys.Remove(x.Path()); err != nil {
+			return err
+		}
+		x.stored = false
+		return fsys.SyncDir(x.segment.Dir())
 	}
 	f, err := fsys.OpenReadWrite(x.Path(), false)
 	if err != nil {
