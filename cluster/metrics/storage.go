@@ -25,7 +25,8 @@ func (c *catalogue) storage(src *Sources) {
 	journalRounds := c.counter("log_journal_rounds_total", "Frames written to the commit journal, usually one for a group commit. A frame needs only one sync for many partitions.", "dir")
 	journalBytes := c.counter("log_journal_bytes_total", "Bytes written to the commit journal.", "dir")
 	journalRefused := c.counter("log_journal_refused_total", "Times that the commit journal could not take the records of a group commit, which synced their segments instead.", "dir")
-	journalBypassed := c.counter("log_journal_bypassed_total", "Small commits that synced their segments instead of using the commit journal, because the device's bandwidth was used up.", "dir")
+	journalBypassed := c.counter("log_journal_bypassed_total",
+		"Small commits that synced their segments instead of using the commit journal, because the device's bandwidth was used up.", "dir")
 	journalFlushes := c.counter("log_journal_flushes_total", "Times that segments were synced to free space in the commit journal.", "dir")
 	journalFailed := c.gauge("log_journal_failed", "1 if the device of log.journal.dir has failed. Commits then sync each segment until the broker restarts.", "dir")
 	journalSize := c.gauge("log_journal_size_bytes", "Size of the commit journal on disk.", "dir")
