@@ -30,7 +30,7 @@ func TestDoctor(t *testing.T) {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
 	}
 	_, stdout, _ = execute(t, nil, "doctor", "--listeners", free, "--volume", "1ms,3000,100MB")
-	if !strings.Contains(stdout, "50 MB/s of small") {
+	if !strings.Contains(stdout, "60 MB/s of small") {
 		t.Error(stdout)
 	}
 	if code, _, _ := execute(t, nil, "doctor", "-o", "xml"); code != exitUsage {

@@ -1,8 +1,10 @@
 package machine
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,20 +33,30 @@ func (t Traffic) Since(earlier Traffic) Traffic {
 	return Traffic{t.Operations - earlier.Operations, t.Read - earlier.Read, t.Written - earlier.Written, t.Took - earlier.Took}
 }
 
-// Traffic reads the device's counters (Documentation/block/stat.rst of Linux). It does not wait for the device.
+// Traffic reads the device's counters (Documentation/block/stat.rst of Linux). It does not wait for the device, and allocates only
+// the file's name, because commit rounds call it.
 func (d Disk) Traffic() (Traffic, error) {
 	const sectorBytes = 512 // whatever the device's own sectors are
-	text, err := os.ReadFile(string(d) + "/stat")
+	fd, err := unix.Open(string(d)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return Traffic{}, err
+		return Traffic{}, &os.PathError{Op: "open", Path: string(d) + "/stat", Err: err}
 	}
-	var r, w struct{ operations, merges, sectors, ms int64 }
-	_, err = fmt.Sscan(string(text), &r.operations, &r.merges, &r.sectors, &r.ms, &w.operations, &w.merges, &w.sectors, &w.ms)
+	defer unix.Close(fd)
+	var buf [256]byte
+	n, err := unix.Read(fd, buf[:])
 	if err != nil {
 		return Traffic{}, fmt.Errorf("%s/stat: %w", d, err)
 	}
+	var f [8]int64 // operations, merges, sectors and milliseconds of reads, and then of writes
+	rest := buf[:n]
+	for i := range f {
+		var field []byte
+		field, rest, _ = bytes.Cut(bytes.TrimSpace(rest), []byte(" "))
+		if f[i], err = strconv.ParseInt(string(field), 10, 64); err != nil {
+			return Traffic{}, fmt.Errorf("%s/stat: %w", d, err)
+		}
+	}
 	return Traffic{
-		Operations: r.operations + w.operations, Read: r.sectors * sectorBytes, Written: w.sectors * sectorBytes,
-		Took: time.Duration(r.ms+w.ms) * time.Millisecond,
+		Operations: f[0] + f[4], Read: f[2] * sectorBytes, Written: f[6] * sectorBytes, Took: time.Duration(f[3]+f[7]) * time.Millisecond,
 	}, nil
 }
