@@ -3,7 +3,6 @@ package machine
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"strconv"
 	"time"
 
@@ -39,7 +38,7 @@ func (d Disk) Traffic() (Traffic, error) {
 	const sectorBytes = 512 // whatever the device's own sectors are
 	fd, err := unix.Open(string(d)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return Traffic{}, &os.PathError{Op: "open", Path: string(d) + "/stat", Err: err}
+		return Traffic{}, err // not wrapped: without a device, every call ends here
 	}
 	defer unix.Close(fd)
 	var buf [256]byte
