@@ -31,7 +31,7 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.AnyoneLeads:        3,
 	planted.MetadataUnsynced:   2,
 	planted.EmptyDiskVotes:     16,
-	planted.CutLogVotes:        30,
+	planted.CutLogVotes:        58,
 	planted.MoveDropsFirst:     6,
 	planted.MarkersNotAwaited:  34,
 	planted.AnsweredTooSoon:    33,
