@@ -156,6 +156,33 @@ func TestFullDiskRefusesAndRecovers(t *testing.T) {
 	}
 }
 
+// The segment of a refused append may never be synced again, but the records in later segments must survive a power loss.
+func TestPartialAppendStaysRemoved(t *testing.T) {
+	mem, _, m, l := faultLog(t)
+	defer m.Close()
+	waitDurable(t, l, appendBatch(t, l, batchSpec{}).LastOffset+1)
+	free, _, _ := mem.FreeBytes("/")
+	mem.SetCapacity(int64(1<<50) - free + 7)
+	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
+		t.Fatal(err)
+	}
+	mem.SetCapacity(0)
+	if err := l.Seal(); err != nil {
+		t.Fatal(err)
+	}
+	waitDurable(t, l, appendBatch(t, l, batchSpec{}).LastOffset+1)
+	for seed := range uint64(32) {
+		after := openManager(t, Config{FS: mem.Crash(seed)})
+		found, _ := after.Log(l.TopicPartition())
+		if err := found.Load(); err != nil || found.LogEndOffset() != 2 {
+			t.Errorf("seed %d: the log ends at %d, want 2: %v", seed, found.LogEndOffset(), err)
+		}
+		if err := after.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestFullDiskDuringRoll(t *testing.T) {
 	mem, _, m, l := faultLog(t)
 	n := int64(0)

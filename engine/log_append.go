@@ -496,9 +496,11 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		return l.appendFailed(err)
 	}
 	start := s.Size()
-	if _, err := f.WriteAt(b, start); err != nil {
-		if vfs.IsDiskFull(err) { // only this request fails, unless its bytes cannot be removed
-			if err := f.Truncate(start); err != nil {
+	if n, err := f.WriteAt(b, start); err != nil {
+		// Only this request fails, unless its bytes cannot be removed. The removal is synced at once, because the segment may
+		// get no later sync: a crash would then bring back a torn batch in the middle of the log.
+		if vfs.IsDiskFull(err) && n > 0 {
+			if err := s.CutTorn(start); err != nil {
 				return l.dir().Fail(fmt.Errorf("removal of a partial append to %s: %w", l.tp, err))
 			}
 		}

@@ -334,6 +334,11 @@ func (w *walk) adopt(l *Log, p *modelPartition) error {
 	if err := errors.Join(w.delete(l, p), w.m.Checkpoint(), w.stop()); err != nil {
 		return err
 	}
+	for _, d := range modelDirs { // a full disk may have deferred the deletion
+		if err := errors.Join(w.mem.RemoveAll(filepath.Join(d, tp.String())), w.mem.SyncDir(d)); err != nil {
+			return err
+		}
+	}
 	p = &modelPartition{id: w.newID(), cfg: w.logConfig()}
 	err := errors.Join(w.mem.MkdirAll(dir), ondisk.WriteTopicID(w.mem, dir, p.id))
 	for i := range int64(4) {

@@ -243,7 +243,7 @@ func (s *Segment) scanBatches(f vfs.File, pos, end int64, interval int, valid fu
 	}
 }
 
-// CutTorn durably ends the pinned segment at the position that Recover has returned.
+// CutTorn durably ends the pinned segment at the position that Recover has returned, or before a partial append.
 func (s *Segment) CutTorn(pos int64) error {
 	if err := s.File().Truncate(pos); err != nil {
 		return err
