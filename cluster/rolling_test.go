@@ -126,6 +126,16 @@ func TestStopWithoutFollowers(t *testing.T) {
 	topic, _ := nodes[0].control.Image().Topic("t")
 	at := topic.Partitions[0].Leader - 1
 	leader := nodes[at]
+	// The write comes while the nodes still run: soon after they have stopped, the leader would refuse it.
+	for _, b := range nodes {
+		if b != leader {
+			b.replicas.Close()
+		}
+	}
+	c := openPipe(t, leader)
+	c.send(encodeRaw(produceRequest(t, "t", -1, time.Hour, "waits"), 8, 1))
+	log, _ := leader.logs.Log(engine.TopicPartition{Topic: "t"})
+	waitFor(t, "the append", func() bool { return log.LogEndOffset() == 1 })
 	for i, b := range nodes {
 		if b != leader { // a majority may remove the first from the ISR, but not the second
 			if nodes[i] = nil; b.Close() != nil {
@@ -133,10 +143,6 @@ func TestStopWithoutFollowers(t *testing.T) {
 			}
 		}
 	}
-	c := openPipe(t, leader)
-	c.send(encodeRaw(produceRequest(t, "t", -1, time.Hour, "waits"), 8, 1))
-	log, _ := leader.logs.Log(engine.TopicPartition{Topic: "t"})
-	waitFor(t, "the append", func() bool { return log.LogEndOffset() == 1 })
 	nodes[at] = nil
 	stopBroker(t, leader)
 	resp := kmsg.NewPtrProduceResponse()
