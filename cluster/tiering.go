@@ -127,13 +127,16 @@ func (n *Node) composeTiering() {
 		Image:        n.control.Image, HasSession: func() bool { return n.control.Unready() == "" }, SnapshotInterval: r.BackupInterval,
 		Protected:      func(t *metadata.Topic) bool { return publish.Protected(n.live.Current(), t) },
 		StoredMetadata: func() int64 { return n.backup.StoredMetadata() },
-		Interval:       r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: grace, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
+		Retention: func(byDefault time.Duration) time.Duration {
+			return n.minimum.Load().BackupRetention(n.live.Current().Remote.Retention, byDefault)
+		},
+		Interval: r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: grace, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
 		Clock: n.env.Clock, Majority: &n.majority, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
 	n.backup = backup.New(backup.Config{
 		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image, Defaults: n.topicDefaults,
 		Current:          func() bool { return n.bucket.Writable() == nil && n.control.Unready() == "" },
-		MetadataInterval: n.tier.PollInterval(), GracePeriod: grace, Generation: n.generation,
+		MetadataInterval: n.tier.PollInterval(), GracePeriod: grace, PointNeeds: n.tier.PointNeeds, Generation: n.generation,
 		LatestImage: n.control.LatestImage, Random: n.env.Random,
 		ReserveSchemaIDs: func(log *engine.Log) ([]byte, error) { return n.schemaLog.ReserveLostIDs(log) },
 		Clock:            n.env.Clock, Majority: &n.majority, Executor: n.env.Executor, Logger: n.logger,

@@ -202,6 +202,17 @@ func (l *Log) readRemoteProducers(p *producer.State) error {
 	return p.Restore(part.Producers, part.End)
 }
 
+// StateAtLocalStart returns what Sealed has of the log at the end of its remote part.
+func (l *Log) StateAtLocalStart() (epochs []EpochEntry, producers []byte, _ error) {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	part, err := ondisk.ReadRemotePart(l.m.fs, l.path)
+	if err != nil {
+		return nil, nil, err
+	}
+	return part.Epochs, part.Producers, nil
+}
+
 // checkTiered schedules forgetRemote if it has work to do. If that fails, retention tries again.
 func (l *Log) checkTiered() {
 	if l.remote() != nil && l.cfg.Load().untiered() {

@@ -100,6 +100,28 @@ func (m *Minimum) GracePeriod(own time.Duration) time.Duration {
 	return max(own, m.duration(configs.RemoteGracePeriod, time.Millisecond))
 }
 
+// BackupRetention raises the broker's remote.log.backup.retention.ms, which is negative if it is not set, to the minimum. A broker
+// without the key has byDefault.
+func (m *Minimum) BackupRetention(own, byDefault time.Duration) time.Duration {
+	if own < 0 {
+		own = byDefault
+	}
+	if m == nil {
+		return own
+	}
+	var values []int64
+	for _, b := range m.brokers {
+		n, err := strconv.ParseInt(b.values[configs.BackupRetention], 10, 64)
+		if err != nil {
+			n = int64(byDefault)
+		} else {
+			n = min(n, math.MaxInt64/int64(time.Millisecond)) * int64(time.Millisecond)
+		}
+		values = append(values, n)
+	}
+	return max(own, time.Duration(median(values)))
+}
+
 func (m *Minimum) duration(key string, unit time.Duration) time.Duration {
 	if m == nil {
 		return 0

@@ -25,6 +25,7 @@ type Remote struct {
 	CacheBytes      int64  // remote.log.cache.max.bytes
 	MaxPendingReads int    // remote.log.reader.max.pending.tasks
 
+	Retention          time.Duration // remote.log.backup.retention.ms; negative if it is not set
 	CopyThreads        int           // remote.log.manager.copier.thread.pool.size
 	IndexCacheBytes    int64         // remote.log.index.file.cache.total.size.bytes
 	ReaderThreads      int           // remote.log.reader.threads
@@ -85,6 +86,9 @@ func (p *parser) buildRemote(b *Broker) {
 
 func (r *Remote) refresh(values map[string]value) {
 	number := func(key string) int64 { return values[key].parsed.(int64) }
+	if r.Retention = -1; values[BackupRetention].parsed != nil {
+		r.Retention = millis(number(BackupRetention))
+	}
 	r.CopyThreads, r.ReaderThreads = int(min(maxWorkers, number(remoteCopyThreads))), int(min(maxWorkers, number(remoteReadThreads)))
 	r.IndexCacheBytes = max(minIndexCacheBytes, number(remoteIndexCache))
 	r.CopyRate, r.FetchRate = number(remoteCopyRate), number(remoteFetchRate)

@@ -10,11 +10,12 @@ import (
 const (
 	OffsetsRetention  = "offsets.retention.minutes"
 	RemoteGracePeriod = "remote.log.delete.grace.ms"
+	BackupRetention   = "remote.log.backup.retention.ms"
 	AuthorizerClass   = "authorizer.class.name"
 	AllowEveryone     = "allow.everyone.if.no.acl.found"
 )
 
-var sharedKeys = []string{OffsetsRetention, RemoteGracePeriod, RemoteURL, AuthorizerClass, AllowEveryone}
+var sharedKeys = []string{OffsetsRetention, RemoteGracePeriod, BackupRetention, RemoteURL, AuthorizerClass, AllowEveryone}
 
 // SharedSettings returns the values of those static settings that have an effect on this broker, each in one spelling.
 func (b *Broker) SharedSettings() map[string]string {
@@ -24,6 +25,9 @@ func (b *Broker) SharedSettings() map[string]string {
 	}
 	if bucket != "" {
 		s[RemoteGracePeriod] = fmt.Sprint(b.values[RemoteGracePeriod].parsed)
+		if b.Remote.Retention >= 0 {
+			s[BackupRetention] = fmt.Sprint(b.values[BackupRetention].parsed)
+		}
 	}
 	if b.Authorizer != nil {
 		s[AuthorizerClass], s[AllowEveryone] = standardAuthorizer, fmt.Sprint(b.Authorizer.Open)
@@ -43,6 +47,11 @@ func SharedValues(static map[string]string, dynamic ...map[string]string) map[st
 	for _, key := range sharedKeys {
 		if text, ok := static[key]; ok {
 			values[key] = text
+		}
+	}
+	for _, level := range dynamic {
+		if text, ok := level[BackupRetention]; ok {
+			values[BackupRetention] = strings.TrimSpace(text)
 		}
 	}
 	return values

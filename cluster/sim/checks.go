@@ -35,6 +35,7 @@ type checks struct {
 	// deletions holds the directories that brokers have deleted in the current event.
 	deletions []deletion
 	// point is the last recovery point that was checked, and pointsObject the object that had it.
+	points       *backup.Points
 	point        *backup.Point
 	pointsObject []byte
 	// moved holds the transactions that commit an offset, by their name.

@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"path"
 	"slices"
@@ -28,13 +29,13 @@ type marked struct {
 	known *committedLog
 }
 
-// recoveryPoint checks that the store has the objects of the published point, and, once, that the point is consistent.
+// recoveryPoint checks that the store has the objects of all kept points, and, once, that the newest is consistent.
 func (c *checks) recoveryPoint() {
 	before := c.point
 	if object := c.w.store.Bytes("backup/points"); !bytes.Equal(object, c.pointsObject) {
-		points, err := backup.LoadPoints(context.Background(), c.w.store)
-		c.w.must(err)
-		c.point, c.pointsObject = points.Safe, object
+		points, err := backup.ReloadPoints(context.Background(), c.w.store, c.points)
+		c.w.must(errors.Join(err, points.Damage))
+		c.points, c.point, c.pointsObject = points, points.Safe, object
 	}
 	if c.point == nil || c.mayHaveLost() {
 		return
@@ -51,7 +52,11 @@ func (c *checks) recoveryPoint() {
 		if !published && !c.w.store.deleted || len(c.w.store.altered) > 0 {
 			break
 		}
-		if _, err := backup.Verify(context.Background(), c.w.store, p.id, &p.Mark, backup.Listed); err != nil {
+		var older []operations.Mark
+		for _, point := range c.points.History {
+			older = append(older, point.Mark(p.id))
+		}
+		if _, err := backup.Verify(context.Background(), c.w.store, p.id, &p.Mark, backup.Listed, older...); err != nil {
 			c.w.failf("%s: %w", p.name, err)
 		}
 	}

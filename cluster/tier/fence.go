@@ -37,6 +37,11 @@ func (l *leader) fence() (err error) {
 	if cut && !l.mayGiveUp(writer.generation, writer.leaderEpoch) {
 		return errLacksRecords(next.End(), stored.End())
 	}
+	if cut {
+		if err := l.split(&stored, &next); err != nil && !manifest.Lost(err) {
+			return err
+		}
+	}
 	if err := l.adoptStart(&next); err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ type leader struct {
 
 	uploads uploadState
 	sweeps  sweepState
+	merges  mergeState
 }
 
 func (l *leader) step() (time.Duration, error) {
@@ -56,7 +57,7 @@ func (l *leader) step() (time.Duration, error) {
 	for _, o := range [...]struct {
 		op  Operation
 		run func() (time.Duration, error)
-	}{{OpRetention, l.expire}, {OpUpload, l.upload}, {OpSweep, l.sweep}} {
+	}{{OpRetention, l.expire}, {OpUpload, l.upload}, {OpSweep, l.sweep}, {OpMerge, l.merge}} {
 		if l.written == nil {
 			return 0, errs
 		}
@@ -100,7 +101,7 @@ func (l *leader) releaseUploaded() {
 }
 
 // purge deletes the remote data of a topic that is no longer tiered. It leaves an empty manifest, which
-// still fences earlier leaders.
+// still fences earlier leaders, and waits for the older recovery points to expire.
 func (l *leader) purge() (time.Duration, error) {
 	if l.written == nil {
 		if err := l.raiseStart(l.log.LocalLogStartOffset()); err != nil {
@@ -111,12 +112,18 @@ func (l *leader) purge() (time.Duration, error) {
 			return never, nil
 		}
 		if err == nil {
-			next.Start, next.Pages, next.Tail, next.KeepUntil = l.log.LogStartOffset(), nil, nil, 0
+			if now := l.latest().UnixMilli(); !next.Empty() || next.KeepUntil == 0 || next.KeepUntil > now {
+				next.KeepUntil = now
+			}
+			next.Start, next.Pages, next.Tail = l.log.LogStartOffset(), nil, nil
 			err = l.write(next)
 		}
 		if err != nil {
 			return 0, l.report(OpFence, err)
 		}
+	}
+	if l.m.points.keepsBefore(time.UnixMilli(l.written.KeepUntil)) {
+		return l.m.PollInterval(), nil
 	}
 	complete, err := l.sweepSome()
 	if complete {

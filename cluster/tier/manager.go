@@ -54,6 +54,8 @@ type Config struct {
 	SnapshotInterval time.Duration
 	// Grace is how long objects are kept that left a manifest or a snapshot for another reason than retention.
 	Grace func() time.Duration
+	// Retention returns for how long older recovery points are kept, or byDefault if that is not set.
+	Retention func(byDefault time.Duration) time.Duration
 	// Workers is the number of steps that run at once, on leaders and on followers each.
 	Workers int
 	// BytesPerSecond limits the uploads of this broker; math.MaxInt64 means no limit.
@@ -88,6 +90,7 @@ type Manager struct {
 	warnings           loglimit.Limiter[Operation]
 	counters           counters
 	points             *points
+	merging            atomic.Int32 // the steps that are merging segments
 
 	mu   sync.RWMutex
 	byID map[manifest.Partition]*partition

@@ -24,11 +24,12 @@ const (
 	OpSweep                      // a leader deletes leftovers
 	OpFollow                     // a follower reads the manifest
 	OpSnapshot                   // a leader writes a snapshot, or a recovery point
+	OpMerge                      // a leader merges small segments
 	operationCount
 )
 
 func (o Operation) String() string {
-	return [operationCount]string{"fence", "upload", "retention", "sweep", "follow", "snapshot"}[o]
+	return [operationCount]string{"fence", "upload", "retention", "sweep", "follow", "snapshot", "merge"}[o]
 }
 
 type counters struct {

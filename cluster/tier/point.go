@@ -6,13 +6,13 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
-	"kserver/internal/planted"
 	"kserver/protocol/operations"
 )
 
@@ -24,10 +24,13 @@ type points struct {
 	*job
 
 	// Only steps use these.
-	attempt  *attempt  // that runs, or whose result the bucket lacks
-	proposed time.Time // the Taken of the last point that this broker has proposed
-	warned   time.Time // when it last logged that a point is overdue
-	begun    bool      // the stored points are known not to be outdated
+	attempt    *attempt  // that runs, or whose result the bucket lacks
+	proposed   time.Time // the Taken of the last point that this broker has proposed
+	warned     time.Time // when it last logged that a point is overdue
+	generation int64     // the last one in which it has set keepsHistory
+	begun      bool      // the stored points are known not to be outdated
+
+	keepsHistory atomic.Bool // the result of bucket.KeepsHistory; valid once known is set
 
 	holding sync.Mutex // orders the beginnings and ends of holds
 	mu      sync.Mutex
@@ -72,12 +75,16 @@ func (p *points) step() (time.Duration, error) {
 }
 
 func (p *points) update(generation int64) error {
-	began := p.now()
-	stored, err := backup.LoadPoints(p.ctx, p.m.cfg.Store)
+	if err := p.checkHistory(generation); err != nil {
+		return err
+	}
+	began, known := p.now(), p.known // only steps set it
+	stored, err := backup.ReloadPoints(p.ctx, p.m.cfg.Store, known)
 	if err != nil && !manifest.Lost(err) {
 		return err
 	}
-	changed := false
+	p.warnOfLosses(known, stored)
+	history, changed := slices.Clone(stored.History), false
 	if !p.begun { // the last process may have been of an earlier release
 		if changed, err = stored.DropOutdated(p.ctx, p.m.cfg.Store, p.m.cfg.Image()); err != nil {
 			return err
@@ -88,21 +95,30 @@ func (p *points) update(generation int64) error {
 		stored.Pending, stored.Waiting, changed = nil, nil, true
 	}
 	changed = stored.DropExpiredCopies(p.earliest()) || changed
+	if backup.Keeper(p.m.cfg.Image()) == p.m.cfg.NodeID { // the writes of others would get in the way of its proposals
+		changed = p.expire(stored) || stored.Damage != nil || changed
+	}
 	ended := p.attempt != nil && p.attempt.ended.Load()
 	if ended {
 		changed = p.propose(p.attempt, stored, generation) || changed
+	}
+	if err = nil; p.advance(stored) || changed {
+		err = stored.Write(p.ctx, p.m.cfg.Store)
+	}
+	if ended && !errors.Is(err, objstore.ErrConflict) {
 		p.attempt = nil
 	}
-	if p.advance(stored) || changed {
-		if err := stored.Write(p.ctx, p.m.cfg.Store); err != nil {
-			p.learn(nil, time.Time{})
-			return err
-		}
+	if err != nil {
+		p.learn(nil, time.Time{})
+		return err
 	}
 	p.learn(stored, began)
 	if !ended && p.attempt == nil && p.due(stored, generation) {
 		p.attempt = &attempt{m: p.m}
 		p.attempt.start(p.wake)
+	}
+	if !slices.Equal(history, stored.History) {
+		return backup.SweepHistory(p.ctx, p.m.cfg.Store)
 	}
 	return nil
 }
@@ -126,7 +142,7 @@ func (p *points) advance(stored *backup.Points) (changed bool) {
 	if len(stored.Waiting) > 0 || p.m.cfg.StoredMetadata() < stored.Pending.MetadataOffset {
 		return changed
 	}
-	stored.Safe, stored.Pending, stored.Failure = stored.Pending, nil, nil
+	p.publish(stored)
 	return true
 }
 
@@ -194,25 +210,6 @@ func (p *points) learn(stored *backup.Points, since time.Time) {
 	case c.seen || stored.Safe.Is(c.taken) || since.Sub(c.began) > cutPatience:
 		p.dropCut()
 	}
-}
-
-// needs reports whether a recovery point may have a mark of a task's partition for which matches is true. In doubt it says yes.
-func (p *points) needs(t *task, matches func(operations.Mark) bool) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if planted.Is(planted.PointNotKept) {
-		return false
-	}
-	id := t.p.id
-	if p.knownAt.Before(t.started) || p.known.HasMark(id, matches) {
-		return true
-	}
-	s := p.cut.shareOf(id)
-	if s == nil || s.task != t { // an earlier leader may yet add its mark
-		return p.waitsFor(id)
-	}
-	o := s.result()
-	return s.target != nil && matches(*s.target) || o != nil && matches(o.mark)
 }
 
 // publishedAfter reports whether the bucket is known to have a complete point that was taken after t.

@@ -60,7 +60,7 @@ func (m *Manager) refresh(p *partition) {
 // rehearsed returns a manifest of the bucket's owner as it was at the restored point, for as long as the owner keeps that.
 func (m *Manager) rehearsed(read *manifest.Manifest) (*manifest.Manifest, error) {
 	mark := m.cfg.Image().Rewind(metadata.PartitionID(read.Partition)).Mark
-	if mark.End == 0 || mark.Start >= read.Start {
+	if mark.End == 0 || mark.Start >= read.Start && mark.End <= read.End() {
 		return read, nil
 	}
 	then, err := read.At(m.ctx, m.cfg.Store, mark)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"kserver/cluster/tier/manifest"
-	"kserver/protocol/operations"
 )
 
 // expire deletes the oldest remote segments that retention.ms, retention.bytes or DeleteRecords have
@@ -60,8 +59,9 @@ func (l *leader) expire() (time.Duration, error) {
 
 // deleteDropped deletes the dropped segments that no recovery point needs, together with other objects.
 func (l *leader) deleteDropped(keys ...string) error {
+	needs := l.m.points.needsOf(l.task)
 	l.dropped = slices.DeleteFunc(l.dropped, func(s manifest.Segment) bool {
-		if len(keys)+2 > listLimit || l.pointNeeds(s) {
+		if len(keys)+2 > listLimit || needs.overlap(s) {
 			return false
 		}
 		keys = append(keys, l.p.id.IndexKey(s), l.p.id.LogKey(s))
@@ -75,10 +75,6 @@ func (l *leader) deleteDropped(keys ...string) error {
 		l.sweepSoon()
 	}
 	return err
-}
-
-func (l *leader) pointNeeds(s manifest.Segment) bool {
-	return l.m.points.needs(l.task, func(m operations.Mark) bool { return max(s.Base, m.Start) < min(s.End, m.End) })
 }
 
 // trail is all that the leader of a rehearsal does: it gives up the records that the bucket's owner has deleted.

@@ -146,7 +146,7 @@ func (t *task) needed(content int64) bool {
 	if content == 0 { // the checkpoint of an earlier release serves until the first point
 		return t.log.TopicPartition().Topic == protocol.ConsumerOffsetsTopic && !t.m.points.publishedAfter(time.Time{})
 	}
-	return t.m.points.needs(t, func(m operations.Mark) bool { return m.Snapshot == content })
+	return t.m.points.needsOf(t).match(func(m operations.Mark) bool { return m.Snapshot == content })
 }
 
 // advance takes the next step in the snapshot of writing. It returns never when the store has the snapshot.

@@ -30,13 +30,19 @@ func (l *leader) sweepSoon() {
 	}
 }
 
+// keepsUnnamed reports whether segments that have left the manifest, other than by retention or a merge, must stay.
+func (l *leader) keepsUnnamed() bool {
+	until := time.UnixMilli(l.written.KeepUntil)
+	return l.written.KeepUntil > 0 && (l.earliest().Before(until) || l.m.points.keepsBefore(until))
+}
+
 // sweep continues a sweep, or begins one that is due.
 func (l *leader) sweep() (time.Duration, error) {
 	s, now := &l.sweeps, l.now()
 	if s.due.IsZero() {
 		s.due = now.Add(sweepPeriod)
 	}
-	if l.uploads.unnamed != nil || l.earliest().UnixMilli() < l.written.KeepUntil || !s.begun && now.Before(s.due) {
+	if l.uploads.unnamed != nil || l.keepsUnnamed() || !s.begun && now.Before(s.due) {
 		return never, nil
 	}
 	if !s.begun {
@@ -138,7 +144,7 @@ func (l *leader) staysForPoint(o manifest.Object) (bool, error) {
 	if manifest.Lost(err) { // an operator may put the index back
 		s, err = manifest.Segment{Name: o.Name, Base: o.Base, End: l.written.Base()}, nil
 	}
-	if err != nil || !l.pointNeeds(s) {
+	if err != nil || !l.m.points.needsOf(l.task).overlap(s) {
 		return false, err
 	}
 	l.dropped = append(l.dropped, s)

@@ -193,8 +193,13 @@ func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment
 	if err != nil {
 		return manifest.Segment{}, err
 	}
+	return l.putObjects(records, x, l.epoch)
+}
+
+// putObjects writes verified records, and then their index x, to which it adds the chunks. writer is the leader epoch in their name.
+func (l *leader) putObjects(records *records, x *manifest.Index, writer int32) (manifest.Segment, error) {
 	x.Chunks = records.chunks
-	name, err := manifest.NewName(from, l.epoch, l.m.cfg.Random)
+	name, err := manifest.NewName(x.Chunks[0].Base, writer, l.m.cfg.Random)
 	if err != nil {
 		return manifest.Segment{}, err
 	}
@@ -202,7 +207,7 @@ func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment
 	if _, _, err := manifest.DecodeIndex(name, index); err != nil || s.IndexBytes > manifest.MaxIndexBytes {
 		return s, errors.Join(errors.New("the index of the segment could not be read back"), err)
 	}
-	if err := l.put(l.p.id.LogKey(s), records, size); err != nil && !planted.Is(planted.UploadTrusted) {
+	if err := l.put(l.p.id.LogKey(s), records, s.Bytes); err != nil && !planted.Is(planted.UploadTrusted) {
 		return s, err
 	}
 	return s, l.put(l.p.id.IndexKey(s), bytes.NewReader(index), s.IndexBytes)

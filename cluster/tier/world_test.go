@@ -2,6 +2,7 @@ package tier
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -49,11 +50,12 @@ type world struct {
 	polls  int             // reads of the recovery points
 	output strings.Builder // the brokers' log
 
-	config   engine.LogConfig
-	settings Settings
-	unclean  bool          // there has been an unclean election
-	tune     func(*Config) // changes the Config of new brokers; may be nil
-	logs     func(*engine.Config)
+	config    engine.LogConfig
+	settings  Settings
+	retention *time.Duration // remote.log.backup.retention.ms, or nil
+	unclean   bool           // there has been an unclean election
+	tune      func(*Config)  // changes the Config of new brokers; may be nil
+	logs      func(*engine.Config)
 }
 
 func newWorld(t *testing.T) *world {
@@ -122,7 +124,8 @@ func (w *world) brokerOn(id int32, disk *vfs.Mem) *broker {
 		ClusterID: func() string { return "c" }, Replicas: b.replicas,
 		UncleanSince: func(metadata.PartitionID, int32) bool { return w.unclean },
 		Interval:     interval, TimeLimit: -1, Grace: func() time.Duration { return grace }, Workers: 1, BytesPerSecond: math.MaxInt64,
-		Clock: w.clock, Executor: executor, Random: rand.NewChaCha8([32]byte{byte(id)}), Logger: logger,
+		Retention: func(byDefault time.Duration) time.Duration { return *cmp.Or(w.retention, &byDefault) },
+		Clock:     w.clock, Executor: executor, Random: rand.NewChaCha8([32]byte{byte(id)}), Logger: logger,
 	}
 	if w.tune != nil {
 		w.tune(&cfg)
@@ -286,7 +289,7 @@ type countsPolls struct {
 }
 
 func (s countsPolls) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, objstore.Info, error) {
-	if key == "backup/points" {
+	if key == "backup/points" || key == "history" {
 		*s.polls++
 	}
 	return s.Store.Get(ctx, key, offset, length)

@@ -4,12 +4,15 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/cluster/tier/bucket"
@@ -22,6 +25,7 @@ type restoration struct {
 	environ []string
 	// These are the flags for the fields of restore.Restorer.
 	rehearse, acceptDamage, acceptOldPoint, newest, newestOffsets bool
+	at                                                            string
 }
 
 func newRestoreCommand(environ []string) *cobra.Command {
@@ -35,18 +39,20 @@ environment or as flags. Without settings they use those of the installed servic
 		Example: "  kserver restore list --remote.log.storage.url s3://kafka/production\n  kserver restore topic orders --config server.properties",
 	}
 	r := &restoration{conn: cli.NewConnection(cmd, environ), environ: environ}
-	cmd.AddCommand(r.listCommand(), r.verifyCommand(), r.topicCommand(), r.clusterCommand(), r.newerCommand(),
+	cmd.AddCommand(r.listCommand(), r.verifyCommand(), r.topicCommand(), r.clusterCommand(), r.newerCommand(), r.offsetsCommand(),
 		r.claimCommand(), r.forgetCommand())
 	return cmd
 }
 
 func (r *restoration) listCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "list",
-		Short:   "List the topics in the bucket, and how far their records reach",
-		Long:    "List the topics in the bucket, also the deleted ones, and how far their records reach. This needs no cluster.",
+		Use:   "list",
+		Short: "List the recovery points and the topics in the bucket",
+		Long: `List the recovery points, and the topics in the bucket with their offsets at the newest point, also the deleted
+ones. This needs no cluster.`,
 		Example: "  kserver restore list --remote.log.storage.url s3://kafka/production",
 	}
+	r.addAtFlag(cmd)
 	r.define(cmd, false, printBucket, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) { return with.List(ctx) })
 	return cmd
 }
@@ -55,12 +61,34 @@ func (r *restoration) verifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Read and check every object that a restore needs",
-		Long: `Read every object that a restore needs, and compare it with its checksums. The command fails if an object is
-missing or damaged. It needs no cluster, only reads, and can run while the cluster writes to the bucket.`,
+		Long: `Read every object that a restore to any recovery point needs, and compare it with its checksums. The command fails if
+an object is missing or damaged. It needs no cluster, only reads, and can run while the cluster writes to the bucket.`,
 		Example: "  kserver restore verify --remote.log.storage.url s3://kafka/production",
 	}
 	r.define(cmd, false, printVerified, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) { return with.Verify(ctx) })
 	return cmd
+}
+
+func (r *restoration) addAtFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&r.at, "at", "", "use the newest recovery point at or before this `time`: a date, or an age such as 9h")
+}
+
+// parseAt returns the time of --at, or zero.
+func (r *restoration) parseAt(cmd *cobra.Command) (time.Time, error) {
+	if !cmd.Flags().Changed("at") {
+		return time.Time{}, nil
+	}
+	if cmd.Flags().Lookup("as") != nil && !cmd.Flags().Changed("as") {
+		return time.Time{}, errors.New("--at needs --as NAME: the records of an older recovery point are restored beside the topic")
+	}
+	at, err := client.ParseTime(strings.TrimPrefix(r.at, "@"), time.Now())
+	switch {
+	case err != nil:
+		return at, fmt.Errorf("--at: %w", err)
+	case at.IsZero() || at.After(time.Now().Add(time.Minute)): // a broker's clock may be ahead
+		return at, fmt.Errorf("--at %s is in the future, or before all recovery points", r.at)
+	}
+	return at, nil
 }
 
 func (r *restoration) addDamageFlag(cmd *cobra.Command) {
@@ -77,13 +105,14 @@ the topic. It needs the permissions Alter on the cluster and Create on the topic
 consumer groups, it needs Read on them and on the topic, and their consumers must be stopped.
 
 With --as, the records are copied within the bucket into a new topic with unlimited retention and without group
-offsets. A live topic is copied as of the recovery point, which still has the records that were deleted since.
-Be quick: the next point replaces it within remote.log.backup.interval.ms. Once the copy has begun, its records
-are kept for 24 hours, and you can interrupt and repeat the command.`,
+offsets. A live topic is copied as of the newest recovery point, or of the one that --at selects, which still has the
+records that were deleted since. Points are kept for remote.log.backup.retention.ms. Once the copy has begun, its
+records are kept for 24 hours, and you can interrupt and repeat the command.`,
 		Example: "  kserver restore topic orders --config server.properties\n" +
-			"  kserver restore topic orders --as orders-restored --config server.properties",
+			"  kserver restore topic orders --as orders-restored --at 9h --config server.properties",
 	}
 	as := cmd.Flags().String("as", "", "restore into a new topic with this `name`, and leave TOPIC as it is")
+	r.addAtFlag(cmd)
 	r.addDamageFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("as", "accept-damage")
 	cli.DryRunFlag(cmd)
@@ -108,6 +137,9 @@ fewer brokers. Run the command as a super user, and keep other clients away unti
 All topics and groups return to the last recovery point, from which applications continue correctly. The command
 counts the records that the bucket has after that point; kserver restore newer prints them afterwards.
 
+With --at, they return to an older point, and the later points are given up. Topics that were deleted since are back.
+ACLs, users, quotas, settings and schemas are the newest in any case.
+
 The command refuses if the old cluster still writes to the bucket. Afterwards only the new cluster can write to
 it. It is safe to interrupt and to repeat.
 
@@ -121,6 +153,9 @@ bucket, so read-only credentials are enough. Discard that cluster afterwards.`,
 	cmd.Flags().BoolVar(&r.acceptOldPoint, "accept-old-point", false, "return to the recovery point even if it is much older than the records")
 	cmd.MarkFlagsMutuallyExclusive("accept-old-point", "newest")
 	cmd.MarkFlagsMutuallyExclusive("accept-old-point", "newest-offsets")
+	r.addAtFlag(cmd)
+	cmd.MarkFlagsMutuallyExclusive("at", "newest")
+	cmd.MarkFlagsMutuallyExclusive("at", "newest-offsets")
 	cmd.Flags().BoolVar(&r.rehearse, "rehearse", false, "restore into a scratch cluster, and leave the bucket to its owner")
 	r.addDamageFlag(cmd)
 	cli.DryRunFlag(cmd)
@@ -150,6 +185,22 @@ Send them again only if their producer does not: Connect sources and Streams app
 	return cmd
 }
 
+func (r *restoration) offsetsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "offsets GROUP",
+		Short: "Print the offsets that a group had at a recovery point",
+		Long:  "Print the offsets that a group had at a recovery point, as a file for kserver group reset-offsets. This needs no cluster.",
+		Example: "  kserver restore offsets billing --at 9h --config server.properties > saved-offsets\n" +
+			"  kserver group reset-offsets billing --from-file saved-offsets --execute",
+	}
+	r.addAtFlag(cmd)
+	r.define(cmd, false, nil, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
+		return nil, with.PrintOffsets(ctx, cmd.OutOrStdout(), cmd.Flags().Arg(0))
+	})
+	cmd.Args = oneGroup
+	return cmd
+}
+
 // define makes do the action of a subcommand. It opens the store, and connects to the cluster if online is true.
 // show is nil if do prints by itself.
 func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings.Builder, *restore.Report) error,
@@ -162,6 +213,10 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		if err != nil {
 			return usageError{err}
 		}
+		at, err := r.parseAt(cmd)
+		if err != nil {
+			return usageError{err}
+		}
 		store, err := bucket.Open(settings)
 		if err != nil {
 			return err
@@ -170,7 +225,7 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		with := &restore.Restorer{
 			Store: bucket.WithDeadlines(store, settings.RequestTimeout), Progress: func(text string) { cmd.PrintErrln(text) },
 			Rehearse: r.rehearse, AcceptDamage: r.acceptDamage, NewestOffsets: r.newestOffsets, DryRun: dryRun,
-			Newest: r.newest, AcceptOldPoint: r.acceptOldPoint,
+			Newest: r.newest, AcceptOldPoint: r.acceptOldPoint, At: at,
 		}
 		if online {
 			if with.Client, with.Timeout, err = s.Connect(); err != nil {

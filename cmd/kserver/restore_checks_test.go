@@ -399,7 +399,7 @@ func TestRestoreOfSchemas(t *testing.T) {
 func TestRetentionWaitsAfterARestore(t *testing.T) {
 	t.Parallel()
 	u := newBucketUser(t)
-	u.startOne("--override", "log.retention.check.interval.ms=50")
+	u.startOne(append([]string{"--override", "log.retention.check.interval.ms=50"}, noHistory...)...)
 	u.storeOrders("a")
 	u.run(exitOK, words("topic delete orders")...)
 	u.run(exitOK, words("config set broker default log.retention.ms=1")...)

@@ -19,6 +19,7 @@ func (r *restoration) claimCommand() *cobra.Command {
 		Long: `Let the running cluster use a bucket that it refuses: a new one, or one that is ahead of the cluster because
 the disks are an old copy. The brokers then cut the bucket back to their own logs. Records that only the bucket
 has are deleted after remote.log.delete.grace.ms. To keep them, use kserver restore cluster on new nodes instead.
+The older recovery points are given up too.
 
 The command refuses while another copy of the cluster writes to the bucket. It needs Alter on the cluster.`,
 		Example: "  kserver restore claim --give-up-newer-records --config server.properties",
@@ -70,6 +71,13 @@ This is for the topics that kserver restore list shows as unknown: the cluster l
 func oneTopic(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
 		return usageError{fmt.Errorf("restore %s: give the name or the id of one topic", cmd.Name())}
+	}
+	return nil
+}
+
+func oneGroup(cmd *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return usageError{fmt.Errorf("restore %s: give the name of one group", cmd.Name())}
 	}
 	return nil
 }

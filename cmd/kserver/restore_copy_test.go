@@ -20,6 +20,9 @@ import (
 	"kserver/engine/objstore/filestore"
 )
 
+// noHistory are the flags of a broker that keeps only the newest recovery point.
+var noHistory = []string{"--remote.log.backup.retention.ms", "0"}
+
 var errInterrupted = errors.New("interrupted")
 
 // interruptingStore lets a copy write the records of its first segment, and no more.
@@ -54,7 +57,7 @@ func (u *bucketUser) points() *backup.Points {
 func TestRestoreAsAfterMistakenRetention(t *testing.T) {
 	t.Parallel()
 	u := newBucketUser(t)
-	node := u.startOne()
+	node := u.startOne(noHistory...)
 	u.storeOrders("first", "second")
 	u.storeOpenTransaction(node, 2) // the point lies within a transaction, and the next one is held back
 	u.run(exitOK, words("config set topic orders retention.ms=7 retention.bytes=1")...)
@@ -94,7 +97,7 @@ func TestRestoreAsAfterMistakenRetention(t *testing.T) {
 func TestAbandonedCopyExpires(t *testing.T) {
 	t.Parallel()
 	u := newBucketUser(t)
-	node := u.startOne()
+	node := u.startOne(noHistory...)
 	u.storeOrders("first")
 	c := u.interruptCopy(node, "saved")
 	deleteRecordsBefore(t, node.address, 1)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +10,9 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"kserver/client/cli"
+	"kserver/cluster/tier/backup"
 	"kserver/cmd/kserver/internal/restore"
+	"kserver/protocol/operations"
 )
 
 func printBucket(out *strings.Builder, r *restore.Report) error {
@@ -28,13 +31,60 @@ func printBucket(out *strings.Builder, r *restore.Report) error {
 		}
 		rows = append(rows, append(storedRow(t), deleted, t.ID.String()))
 	}
-	return cli.Table(out, storedHeadings+" DELETED ID", rows)
+	if err := cli.Table(out, storedHeadings+" DELETED ID", rows); err != nil {
+		return err
+	}
+	return printPoints(out, r)
+}
+
+// printPoints lists the kept recovery points, each with the topics that have lost the most records before the next.
+func printPoints(out *strings.Builder, r *restore.Report) error {
+	if len(r.Points) == 0 {
+		return nil
+	}
+	size := "an unknown size"
+	if r.HistoryBytes != nil {
+		size = humanize.IBytes(uint64(*r.HistoryBytes))
+	}
+	fmt.Fprintf(out, "\nRecovery points: %d. Deleted and replaced records that the bucket keeps: %s.\n", len(r.Points), size)
+	var rows [][]string
+	for _, point := range r.Points {
+		var count int64
+		var deleted []string
+		for _, t := range slices.SortedStableFunc(slices.Values(point.Topics), mostDeletedFirst) {
+			for i := range t.Ends {
+				count += t.Ends[i] - t.Starts[i]
+			}
+			if t.Dropped > 0 {
+				deleted = append(deleted, fmt.Sprintf("%s %d", t.Name, t.Dropped))
+			}
+		}
+		age := time.Since(point.Taken).Round(time.Second)
+		rows = append(rows, []string{operations.PointTime(point.Taken), age.String(), fmt.Sprint(count), firstOf(deleted)})
+	}
+	return cli.Table(out, "POINT AGE COUNT DELETED-BEFORE-THE-NEXT", rows)
+}
+
+func mostDeletedFirst(a, b restore.PointTopic) int { return cmp.Compare(b.Dropped, a.Dropped) }
+
+// printOlder names the older points that have records which the restored topics lack.
+func printOlder(out *strings.Builder, r *restore.Report) {
+	var older []string
+	for _, t := range r.Topics {
+		if o := t.Older; o != nil {
+			older = append(older, fmt.Sprintf("%s %d (--at %s)", cmp.Or(t.CopyOf, t.Name), o.Offsets, operations.PointTime(o.Taken)))
+		}
+	}
+	if len(older) > 0 {
+		fmt.Fprintf(out, "Older recovery points have records that this restore lacks: %s.\n", firstOf(older))
+	}
 }
 
 // printPoint says to which time a restore of the cluster returns, and what it leaves out.
 func printPoint(out *strings.Builder, r *restore.Report) {
 	if !r.RecoveryPoint.IsZero() {
-		fmt.Fprintf(out, "Recovery point: %s, %v ago.\n", moment(r.RecoveryPoint), time.Since(r.RecoveryPoint).Round(time.Second))
+		fmt.Fprintf(out, "Recovery point: %s, %v ago.\n", operations.PointTime(r.RecoveryPoint),
+			time.Since(r.RecoveryPoint).Round(time.Second))
 	} else if !r.OffsetsAsOf.IsZero() {
 		fmt.Fprintf(out, "The group offsets are those of %s.\n", moment(r.OffsetsAsOf))
 	}
@@ -62,7 +112,8 @@ func printDropped(out *strings.Builder, r *restore.Report) {
 	}
 	if len(dropped) > 0 {
 		fmt.Fprintf(out, "Deleted records that the recovery point still has: %s.\n", firstOf(dropped))
-		out.WriteString("Until the next point, kserver restore topic TOPIC --as NAME brings them back.\n")
+		fmt.Fprintf(out, "While it is kept, kserver restore topic TOPIC --as NAME --at %s brings them back.\n",
+			operations.PointTime(r.RecoveryPoint))
 	}
 }
 
@@ -94,12 +145,14 @@ func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
 	if err := cli.Table(out, storedHeadings, rows); err != nil {
 		return err
 	}
+	defer printOlder(out, r)
 	end := "the last upload"
 	if !r.RecoveryPoint.IsZero() {
 		end = "the recovery point"
 	}
 	if len(r.Topics) == 1 && r.Topics[0].CopyOf != "" {
 		printCopied(out, r.Topics[0], end, r.DryRun)
+		printPoint(out, r)
 		return nil
 	}
 	outcome := "Restored. Records after " + end + " are lost"
@@ -130,6 +183,9 @@ func printRestoredCluster(out *strings.Builder, r *restore.Report) error {
 	} else if r.NewerRecords > 0 {
 		out.WriteString("They were left out. For remote.log.delete.grace.ms, kserver restore newer TOPIC prints them.\n")
 	}
+	if r.LaterPoints > 0 && !r.Rehearsal {
+		fmt.Fprintf(out, "Later recovery points, which this restore gives up: %d.\n", r.LaterPoints)
+	}
 	if r.DryRun { // the offsets depend on the restored partitions
 		return nil
 	}
@@ -146,19 +202,22 @@ func printRestoredCluster(out *strings.Builder, r *restore.Report) error {
 }
 
 const (
-	storedHeadings = "TOPIC PARTITIONS RECORDS SIZE END-OFFSETS UNTIL"
+	storedHeadings = "TOPIC PARTITIONS RECORDS SIZE FIRST-OFFSETS END-OFFSETS COUNT UNTIL"
 	noRecords      = "none"
 )
 
 // storedRow sums up the partitions of a topic in the bucket.
 func storedRow(t *restore.Topic) []string {
-	kind, bytes := noRecords, int64(0)
+	kind := noRecords
+	var bytes, count int64
 	var until time.Time
-	var ends []string
-	for i, s := range t.Stored {
-		if ends = append(ends, fmt.Sprint(t.End(int32(i)))); s == nil || s.End == 0 {
+	var starts, ends []string
+	for _, s := range t.Stored {
+		s = cmp.Or(s, &backup.Stored{})
+		if starts, ends = append(starts, fmt.Sprint(s.Start)), append(ends, fmt.Sprint(s.End)); s.End == 0 {
 			continue
 		}
+		count += s.End - s.Start
 		if kind = "tiered"; s.Snapshot {
 			kind = "snapshot"
 		}
@@ -169,11 +228,18 @@ func storedRow(t *restore.Topic) []string {
 	if t.Damaged {
 		kind = "damaged"
 	}
-	const shown = 4 // --output json has all
-	if len(ends) > shown {
-		ends = append(ends[:shown], "...")
+	return []string{
+		t.Name, fmt.Sprint(t.Partitions), kind, humanize.IBytes(uint64(bytes)), someOffsets(starts), someOffsets(ends), fmt.Sprint(count),
+		moment(until),
 	}
-	return []string{t.Name, fmt.Sprint(t.Partitions), kind, humanize.IBytes(uint64(bytes)), strings.Join(ends, ","), moment(until)}
+}
+
+func someOffsets(offsets []string) string {
+	const shown = 4 // --output json has all
+	if len(offsets) > shown {
+		offsets = append(offsets[:shown], "...")
+	}
+	return strings.Join(offsets, ",")
 }
 
 func moment(t time.Time) string {

@@ -83,6 +83,8 @@ const (
 	PointNotHeld      // no record after a point is acknowledged until all brokers have noted their ends
 	PointSplitsCommit // a point lists the transactions whose commit markers are under way
 	PointNotKept      // the store keeps the deleted records that a point needs
+	HistoryNotKept    // it does so for the older points too
+	PointMerged       // no segments are merged across the end of a point
 
 	// Cluster links.
 	MirrorRewindsClients   // a consumer that validates a leader epoch of the source keeps its position

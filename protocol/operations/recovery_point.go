@@ -49,16 +49,21 @@ type RecoveryPoint struct {
 	// Taken is zero if the bucket has no point yet. AgeMs then counts from the start of the broker.
 	Taken time.Time `json:"taken,omitzero"`
 	AgeMs int64     `json:"age_ms"`
+	// RetentionMs is for how long a point is kept after it was taken, even if there are later ones.
+	RetentionMs int64 `json:"retention_ms,omitempty"`
 	// HeldBackBy is nil unless the next point is overdue.
 	HeldBackBy *Obstacle `json:"held_back_by,omitempty"`
 }
+
+// PointTime prints the time of a recovery point so that kserver restore --at selects exactly that point.
+func PointTime(taken time.Time) string { return taken.UTC().Format("2006-01-02T15:04:05.000Z07:00") }
 
 // restricted returns p, which may be nil, without the name of a topic that is not visible.
 func (p *RecoveryPoint) restricted(visible func(topic string) bool) *RecoveryPoint {
 	if p == nil || p.HeldBackBy == nil || p.HeldBackBy.Topic == "" || visible(p.HeldBackBy.Topic) {
 		return p
 	}
-	return &RecoveryPoint{p.Taken, p.AgeMs, &Obstacle{What: "a partition", Why: p.HeldBackBy.Why}}
+	return &RecoveryPoint{p.Taken, p.AgeMs, p.RetentionMs, &Obstacle{What: "a partition", Why: p.HeldBackBy.Why}}
 }
 
 // Mark is the state of one partition in a recovery point. The zero value is an unused partition.

@@ -311,10 +311,5 @@ func (w *archiveWriter) sweep() error {
 		}
 	}
 	slices.Sort(unused)
-	for keys := range slices.Chunk(unused, listPage) {
-		if err := w.store.Delete(w.ctx, keys...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return deleteAll(w.ctx, w.store, unused)
 }

@@ -47,6 +47,16 @@ func (c *Copy) MarkUnfinished(ctx context.Context, store objstore.Store, now tim
 // WritePartition copies the objects of a partition that an earlier attempt has not copied. The manifest or the head comes
 // last, and never replaces one: that may be a leader's.
 func (c *Copy) WritePartition(ctx context.Context, store objstore.Store, index int32, random io.Reader) error {
+	for previous := ""; ; {
+		err := c.writePartition(ctx, store, index, random)
+		if !errors.Is(err, objstore.ErrNotFound) || err.Error() == previous {
+			return err
+		}
+		previous = err.Error() // the source's leader may have merged the segment
+	}
+}
+
+func (c *Copy) writePartition(ctx context.Context, store objstore.Store, index int32, random io.Reader) error {
 	from, to := manifest.Partition{TopicID: c.Source, Index: index}, manifest.Partition{TopicID: c.ID, Index: index}
 	var at *operations.Mark
 	if c.Point != nil {

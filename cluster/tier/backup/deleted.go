@@ -155,7 +155,7 @@ func (s *Service) review(d *Deleted) (err error) {
 	case exists || now.Before(d.KeepUntil):
 		return nil
 	case d.Removing:
-	case now.Before(d.At.Add(s.cfg.GracePeriod())):
+	case now.Before(d.At.Add(s.cfg.GracePeriod())), s.cfg.PointNeeds(d.ID):
 		return nil
 	default:
 		d.Removing = true

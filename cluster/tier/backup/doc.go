@@ -5,6 +5,7 @@
 //	backup/topics/TOPICID/PARTITION/  an Archive of a compacted partition, also of __consumer_offsets
 //	backup/topics/TOPICID/checkpoints the Checkpoint of an earlier release, under the id of __consumer_offsets
 //	backup/points                     the recovery Points, and each unfinished Copy of a topic
+//	backup/history/TIME               a Point of their history
 //	backup/newer/TIME[-SEQUENCE]      the Newer records that a restore to the point of that time has left out
 //	backup/topics/TOPICID/deletion/   the DeletionNotes of a deleted topic
 //	backup/deleted/TOPICID            a Deleted: the topic's objects stay for the grace period

@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
@@ -53,12 +55,19 @@ func FindNewer(ctx context.Context, store objstore.Store, earlier uint) (*Newer,
 		}
 		keys = append(keys, info.Key)
 	}
+	slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(restoredAfter(a), restoredAfter(b)) })
 	if slices.Reverse(keys); earlier >= uint(len(keys)) {
 		return nil, nil
 	}
 	n := &Newer{}
 	_, err := get(ctx, store, keys[earlier], n)
 	return n, err
+}
+
+// restoredAfter orders the restores by their keys. A later one can return to an older point, but then its sequence, which follows
+// the time, is higher.
+func restoredAfter(key string) string {
+	return slices.Max(strings.Split(strings.TrimPrefix(key, newerPrefix), "-"))
 }
 
 // Add notes the records of a partition.

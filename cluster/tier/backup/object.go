@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"iter"
+	"slices"
 
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
@@ -81,6 +82,15 @@ func sizesUnder(ctx context.Context, store objstore.Store, prefix string) (map[s
 		sizes[info.Key] = info.Size
 	}
 	return sizes, nil
+}
+
+func deleteAll(ctx context.Context, store objstore.Store, keys []string) error {
+	for some := range slices.Chunk(keys, listPage) {
+		if err := store.Delete(ctx, some...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // list iterates over the objects whose keys begin with prefix. An error ends the iteration.

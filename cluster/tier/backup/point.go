@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -68,9 +70,13 @@ func (p *Point) GroupOffsets(ctx context.Context, store objstore.Store, partitio
 	return a.Commits(ctx, store, p.Commits...)
 }
 
-// Points has the recovery point to which a restore returns, and the next one.
+// Points has the recovery points to which a restore can return, and the next one.
 type Points struct {
-	Safe *Point `json:"safe,omitempty"`
+	// Safe is the newest complete point, and History has the earlier ones that are kept, oldest first.
+	Safe    *Point   `json:"safe,omitempty"`
+	History []*Point `json:"-"`
+	// Damage says which points are missing from History, because their objects are missing or damaged.
+	Damage error `json:"-"`
 	// Pending becomes Safe when the bucket has all that it needs. Waiting has the partitions whose leaders have not yet said
 	// so, by their topic. The mark of such a partition is zero, or the target up to which its leaders are to upload.
 	Pending *Point                    `json:"pending,omitempty"`
@@ -82,20 +88,45 @@ type Points struct {
 	Copies []*Copy `json:"copies,omitempty"`
 
 	version string
+	retired *Point // the one that Publish has added to History
 }
 
-// LoadPoints reads the points. If they are missing or damaged, it returns the error together with empty ones, which a writer
-// can replace.
-func LoadPoints(ctx context.Context, store objstore.Store) (p *Points, err error) {
-	p = &Points{}
-	p.version, err = get(ctx, store, pointsKey, p)
-	return p, err
+// LoadPoints reads the points. If they are missing or damaged, it returns the error together with ones that a writer can
+// replace. Those have only the history that it finds.
+func LoadPoints(ctx context.Context, store objstore.Store) (*Points, error) {
+	return ReloadPoints(ctx, store, nil)
 }
 
-// HasMark reports whether a point or a copy has a mark of a partition for which matches is true.
-func (p *Points) HasMark(of manifest.Partition, matches func(operations.Mark) bool) bool {
-	return matches(p.Safe.Mark(of)) || matches(p.Pending.Mark(of)) ||
-		slices.ContainsFunc(p.Copies, func(c *Copy) bool { return c.Source == of.TopicID && matches(c.Point.Mark(of)) })
+// ReloadPoints is LoadPoints, but does not read the history that known, which may be nil, has.
+func ReloadPoints(ctx context.Context, store objstore.Store, known *Points) (*Points, error) {
+	for previous := ""; ; {
+		p := &Points{}
+		version, lost := get(ctx, store, pointsKey, p)
+		times, err := p.takeHistory(), lost
+		switch p.version = version; {
+		case !manifest.Lost(lost):
+		case known != nil && known.version == version && known.Safe == nil && len(known.History) == 0: // it has searched before
+			err = nil
+		default:
+			times, err = listHistory(ctx, store)
+		}
+		if err == nil {
+			err = p.loadHistory(ctx, store, times, known)
+		}
+		if err != nil || p.Damage == nil || version == previous {
+			return p, cmp.Or(err, lost)
+		}
+		previous, known = version, p // a broker may have removed a point meanwhile
+	}
+}
+
+// Has reports whether a point or a copy has records of a topic.
+func (p *Points) Has(topic metadata.UUID) bool {
+	all := slices.AppendSeq([]*Point{p.Pending}, p.Kept())
+	for _, c := range p.Copies {
+		all = append(all, c.Point)
+	}
+	return slices.ContainsFunc(all, func(point *Point) bool { return point != nil && point.Topics[topic] != nil })
 }
 
 // DropOutdated empties the points if an earlier release has taken a checkpoint since: it has not kept what they need.
@@ -115,7 +146,12 @@ func (p *Points) DropOutdated(ctx context.Context, store objstore.Store, image *
 
 // Write replaces the points, unless they have changed since they were read.
 func (p *Points) Write(ctx context.Context, store objstore.Store) error {
-	_, err := put(ctx, store, pointsKey, p, p.version)
+	if p.retired != nil && slices.Contains(p.History, p.retired) {
+		if _, err := put(ctx, store, historyKey(p.retired.Taken), p.retired, ""); err != nil && !errors.Is(err, objstore.ErrConflict) {
+			return err
+		}
+	}
+	_, err := put(ctx, store, pointsKey, p.withHistory(), p.version)
 	return err
 }
 

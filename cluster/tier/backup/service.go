@@ -38,6 +38,8 @@ type Config struct {
 	MetadataInterval time.Duration
 	// GracePeriod returns how long a deleted topic stays in the bucket.
 	GracePeriod func() time.Duration
+	// PointNeeds reports whether a recovery point may need a deleted topic, which then stays for longer.
+	PointNeeds func(topic metadata.UUID) bool
 
 	Clock    clock.Clock
 	Majority *clock.Majority // nil trusts Clock

@@ -98,6 +98,7 @@ func (b *broker) start() {
 	b.service = New(Config{
 		NodeID: 1, Store: b.store, Replicas: b.replicas, Image: func() *metadata.MetadataImage { return b.image },
 		LatestImage: func() *metadata.MetadataImage { return b.image },
+		PointNeeds:  func(metadata.UUID) bool { return false },
 		Current:     func() bool { return b.current }, MetadataInterval: interval, GracePeriod: func() time.Duration { return grace },
 		Defaults: func() Defaults { return Defaults{} }, Generation: func() (int64, error) { return 1, nil },
 		Clock: b.clock, Executor: func() serial.Executor { return b.world }, Logger: slog.New(slog.DiscardHandler),

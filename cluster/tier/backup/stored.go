@@ -44,7 +44,8 @@ type copies struct {
 	version  string             // of the manifest's object
 	rebuilt  bool               // the manifest is lost, and was rebuilt in memory
 	// newest is what the bucket says, if these copies were rewound in memory.
-	newest *copies
+	newest   *copies
+	rewinder *manifest.Rewinder // of manifest; nil before its first use
 }
 
 // LoadStored looks for a partition's newest records. The result is nil if the bucket has none.
@@ -105,7 +106,8 @@ func (c *copies) at(ctx context.Context, store objstore.Store, mark operations.M
 		return nil, objstore.ErrNotFound
 	}
 	if c.manifest != nil {
-		then.manifest, err = c.manifest.At(ctx, store, segments)
+		c.rewinder = cmp.Or(c.rewinder, &manifest.Rewinder{Manifest: c.manifest, Store: store})
+		then.manifest, err = c.rewinder.At(ctx, segments)
 	}
 	if c.archive != nil && err == nil {
 		then.archive, err = c.archive.At(snapshot)
@@ -134,3 +136,36 @@ func (c *copies) stored() (s *Stored) {
 
 // After counts the stored offsets from an offset on.
 func (s *Stored) After(offset int64) int64 { return max(0, s.End-max(s.Start, offset)) }
+
+// HistoryBytes returns the size of a partition's objects that its newest records do not need: those of the earlier snapshots, and
+// the segments that retention has passed.
+func HistoryBytes(ctx context.Context, store objstore.Store, p manifest.Partition) (n int64, _ error) {
+	a, err := LoadSnapshot(ctx, store, p)
+	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
+		return 0, err
+	}
+	counted := map[Part]bool{}
+	for _, v := range a.versions() {
+		for _, part := range v.Parts {
+			if !counted[part] {
+				counted[part], n = true, n+part.Bytes
+			}
+		}
+	}
+	n -= a.Bytes()
+	m, _, err := manifest.Load(ctx, store, p)
+	if errors.Is(err, objstore.ErrNotFound) {
+		return n, nil
+	} else if err != nil {
+		return 0, err
+	}
+	for info, err := range list(ctx, store, p.Prefix()) { // in the order of their offsets
+		o, ok := p.ParseKey(info.Key)
+		if err != nil || ok && o.Base >= m.Base() && !m.Empty() {
+			return n, err
+		} else if ok && o.Suffix != manifest.PageSuffix {
+			n += info.Size
+		}
+	}
+	return n, nil
+}

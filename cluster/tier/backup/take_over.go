@@ -66,7 +66,6 @@ func abortOpen(m *manifest.Manifest, x *manifest.Index, commits []int64) (change
 	if err != nil {
 		return false, err
 	}
-	m.Aborted = slices.DeleteFunc(m.Aborted, func(t index.AbortedTxn) bool { return t.LastOffset < m.Start })
 	for _, open := range txns {
 		t := index.AbortedTxn{ProducerID: open.ProducerID, FirstOffset: open.CurrentTxnStartOffset, LastOffset: x.End - 1}
 		listed := func(o index.AbortedTxn) bool { return o.ProducerID == t.ProducerID && o.FirstOffset == t.FirstOffset }

@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"path"
 
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
@@ -31,16 +33,26 @@ var errRebuilt = fmt.Errorf("%w or missing; a restore would rebuild it from the 
 
 // Verify is LoadStored, but also checks the objects that hold the records. With ErrIncomplete it still returns the
 // description. A cluster may be writing meanwhile. If at is not nil, it describes the partition at that mark.
-func Verify(ctx context.Context, store objstore.Store, p manifest.Partition, at *operations.Mark, depth Depth) (*Stored, error) {
-	v := verifier{ctx: ctx, store: store, p: p, depth: depth}
+// It also checks the records at the older marks, which are in the order of their points.
+func Verify(ctx context.Context, store objstore.Store, p manifest.Partition, at *operations.Mark, depth Depth, older ...operations.Mark) (
+	*Stored, error,
+) {
+	v := verifier{ctx: ctx, store: store, p: p, depth: depth, done: map[string]bool{}}
 	for previous := ""; ; {
+		v.sizes = map[string]map[string]int64{}
 		c, err := loadCopies(ctx, store, p, rewindTo(at))
-		if err != nil || c.stored() == nil {
+		if err != nil {
 			return nil, err
 		}
 		s := c.stored()
+		if s == nil {
+			return nil, v.older(c, older)
+		}
 		if err = v.copies(c); err == nil && depth == Downloaded && c.newest != nil {
 			err = v.copies(c.newest)
+		}
+		if err == nil {
+			err = v.older(cmp.Or(c.newest, c), older)
 		}
 		if err == nil && depth == Downloaded && !s.Snapshot && c.rebuilt {
 			err = fmt.Errorf("%s: %w", p.ManifestKey(), errRebuilt)
@@ -49,7 +61,7 @@ func Verify(ctx context.Context, store objstore.Store, p manifest.Partition, at 
 		case err == nil:
 			return s, nil
 		case errors.Is(err, objstore.ErrNotFound) && err.Error() != previous:
-			previous = err.Error() // retention or a new snapshot may have removed the object since
+			previous = err.Error() // retention, a merge or a new snapshot may have removed the object since
 		case manifest.Lost(err) && !s.Snapshot && v.hasLast(c.manifest):
 			return s, fmt.Errorf("partition %d: %w: %w", p.Index, ErrIncomplete, err)
 		default:
@@ -63,21 +75,39 @@ type verifier struct {
 	store objstore.Store
 	p     manifest.Partition
 	depth Depth
-	sizes map[string]int64 // of the partition's objects, by key
-	done  int64            // the offset up to which the records have passed
+	sizes map[string]map[string]int64 // of the listed objects, by prefix and key
+	done  map[string]bool             // the keys of the records that have passed
 }
 
 func (v *verifier) list(prefix string) (err error) {
-	v.sizes, err = sizesUnder(v.ctx, v.store, prefix)
+	if v.sizes[prefix] == nil {
+		v.sizes[prefix], err = sizesUnder(v.ctx, v.store, prefix)
+	}
 	return err
 }
 
 func (v *verifier) listed(key string, bytes int64) error {
-	switch size, ok := v.sizes[key]; {
+	switch size, ok := v.sizes[path.Dir(key)+"/"][key]; {
 	case !ok:
 		return fmt.Errorf("%s: %w", key, objstore.ErrNotFound)
 	case size != bytes:
 		return fmt.Errorf("%s: %w: it has %d bytes, expected %d", key, manifest.ErrCorrupt, size, bytes)
+	}
+	return nil
+}
+
+func (v *verifier) older(newest *copies, marks []operations.Mark) error {
+	for _, mark := range marks {
+		if mark.Start == mark.End {
+			continue
+		}
+		then, err := newest.at(v.ctx, v.store, mark)
+		if err == nil {
+			err = v.copies(then)
+		}
+		if err != nil {
+			return fmt.Errorf("an older recovery point, with the offsets %d to %d: %w", mark.Start, mark.End-1, err)
+		}
 	}
 	return nil
 }
@@ -94,17 +124,20 @@ func (v *verifier) snapshot(a *Archive) error {
 		return err
 	}
 	for _, part := range a.Parts {
-		if err := v.listed(a.partKey(part), part.Bytes); err != nil {
+		key := a.partKey(part)
+		if v.done[key] {
+			continue
+		}
+		err := v.listed(key, part.Bytes)
+		if err == nil && v.depth == Downloaded {
+			err = (&Archive{prefix: a.prefix, Parts: []Part{part}}).Read(v.ctx, v.store, 0, func(recordbatch.Batch) error { return nil })
+		}
+		if err != nil {
 			return err
 		}
+		v.done[key] = true
 	}
-	if v.depth == Listed {
-		return nil
-	}
-	return a.Read(v.ctx, v.store, v.done, func(b recordbatch.Batch) error {
-		v.done = b.NextOffset()
-		return nil
-	})
+	return nil
 }
 
 func (v *verifier) segments(m *manifest.Manifest) error {
@@ -135,7 +168,7 @@ func (v *verifier) listedSegment(s manifest.Segment) error {
 
 func (v *verifier) each(segments []manifest.Segment) error {
 	for _, s := range segments {
-		if s.End <= v.done {
+		if v.done[s.Name] {
 			continue
 		}
 		err := v.listedSegment(s)
@@ -145,7 +178,7 @@ func (v *verifier) each(segments []manifest.Segment) error {
 		if err != nil {
 			return err
 		}
-		v.done = s.End
+		v.done[s.Name] = true
 	}
 	return nil
 }

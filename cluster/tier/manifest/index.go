@@ -58,6 +58,14 @@ func (x *Index) FindChunk(offset int64) int {
 	return max(0, sort.Search(len(x.Chunks), func(i int) bool { return x.Chunks[i].Base > offset })-1)
 }
 
+// EpochAt returns the leader epoch of an offset below End, or -1 if the index does not have it.
+func (x *Index) EpochAt(offset int64) int32 {
+	if n := sort.Search(len(x.Epochs), func(i int) bool { return x.Epochs[i].Start > offset }); n > 0 {
+		return x.Epochs[n-1].Epoch
+	}
+	return -1
+}
+
 // Encode returns the manifest's entry for the segment, and the contents of its index object.
 func (x *Index) Encode(name string) (Segment, []byte) {
 	b := flexible.AppendInt32(appendInt64s(beginFrame(indexMagic), x.End, x.Uploaded), x.LastEpoch)

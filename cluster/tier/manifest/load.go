@@ -45,12 +45,17 @@ func LoadIndex(ctx context.Context, store objstore.Store, p Partition, s Segment
 }
 
 // LoadSegment makes the entry of the named segment from its index, for rebuilding a manifest.
-func LoadSegment(ctx context.Context, store objstore.Store, p Partition, name string) (s Segment, err error) {
+func LoadSegment(ctx context.Context, store objstore.Store, p Partition, name string) (Segment, error) {
+	_, s, err := loadNamed(ctx, store, p, name)
+	return s, err
+}
+
+func loadNamed(ctx context.Context, store objstore.Store, p Partition, name string) (x *Index, s Segment, err error) {
 	_, err = load(ctx, store, p.IndexKey(Segment{Name: name}), MaxIndexBytes, func(b []byte) (err error) {
-		_, s, err = DecodeIndex(name, b)
+		x, s, err = DecodeIndex(name, b)
 		return err
 	})
-	return s, err
+	return x, s, err
 }
 
 // load reads an object and decodes it. A download that breaks off is an error of the store, not damage.

@@ -22,8 +22,8 @@ type Manifest struct {
 	Sequence int64
 	// Written is the time of the write.
 	Written int64
-	// KeepUntil is the time before which no unnamed object is swept. It is set when segments leave the
-	// manifest for another reason than retention.
+	// KeepUntil is the time before which no unnamed object is swept, nor while an older recovery point is kept. It is set when
+	// segments leave the manifest for another reason than retention or a merge.
 	KeepUntil int64
 	// Start is the log start offset. It lies between Base and End.
 	Start int64

@@ -18,6 +18,7 @@ const listLimit = 1000
 type Found struct {
 	Segment
 	LeaderEpoch int32 // of the writer
+	epochBefore int32 // the leader epoch of the offset before Base, or -1
 }
 
 // FindAll returns the complete segments that begin at an offset in [from, to), by that offset. objects says whether
@@ -42,9 +43,9 @@ func FindAll(ctx context.Context, store objstore.Store, p Partition, from, to in
 		more = len(listed) == listLimit
 	}
 	for _, o := range indexes {
-		switch s, err := LoadSegment(ctx, store, p, o.Name); {
+		switch x, s, err := loadNamed(ctx, store, p, o.Name); {
 		case err == nil && s.Bytes == sizes[o.Name]:
-			found = append(found, Found{s, o.LeaderEpoch})
+			found = append(found, Found{s, o.LeaderEpoch, x.EpochAt(s.Base - 1)})
 		case err != nil && !Lost(err):
 			return nil, false, err
 		}

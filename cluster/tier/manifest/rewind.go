@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kserver/engine/index"
 	"kserver/engine/objstore"
 	"kserver/protocol/operations"
 )
@@ -27,46 +28,86 @@ func (m *Manifest) SegmentsAfter(ctx context.Context, store objstore.Store, offs
 // At returns m with the segments that it had at a mark, and without pages. It searches the store for those that m
 // no longer names. Errors: objstore.ErrNotFound if one is gone, and those of the store.
 func (m *Manifest) At(ctx context.Context, store objstore.Store, mark operations.Mark) (*Manifest, error) {
-	then := *m
+	return (&Rewinder{Manifest: m, Store: store}).At(ctx, mark)
+}
+
+// Rewinder takes a manifest to several marks, and reads each object once if they come in the order of their offsets.
+type Rewinder struct {
+	Manifest *Manifest
+	Store    objstore.Store
+
+	named     []Segment // those that end after namedFrom, or nil
+	namedFrom int64
+	found     []Found // those that begin below foundTo
+	foundTo   int64
+}
+
+// At is Manifest.At.
+func (r *Rewinder) At(ctx context.Context, mark operations.Mark) (_ *Manifest, err error) {
+	then := *r.Manifest
+	// A restore to the mark decides by itself on the transactions that are open there.
+	then.Aborted = slices.DeleteFunc(slices.Clone(then.Aborted), func(t index.AbortedTxn) bool { return t.LastOffset >= mark.End-1 })
 	if then.Start, then.Pages, then.Tail = mark.Start, nil, nil; mark.Start == mark.End {
 		return &then, nil
 	}
-	named, err := m.SegmentsAfter(ctx, store, mark.Start)
-	if err != nil && !Lost(err) {
-		return nil, err
-	}
-	isLast := func(s Segment) bool { return s.End == mark.End && s.LastEpoch == mark.LastEpoch }
-	unnamed := mark
-	if then.Tail = named[:slices.IndexFunc(named, isLast)+1]; !then.Empty() {
-		unnamed.End = then.Base()
-	}
-	if unnamed.Start < unnamed.End {
-		found, _, err := FindAll(ctx, store, m.Partition, 0, unnamed.End)
-		if err != nil {
+	if r.named == nil || mark.Start < r.namedFrom {
+		if r.named, err = r.Manifest.SegmentsAfter(ctx, r.Store, mark.Start); err != nil && !Lost(err) {
 			return nil, err
 		}
-		then.Tail = append(run(found, unnamed), then.Tail...)
+		r.namedFrom = mark.Start
 	}
-	if last, _ := then.Last(); !isLast(last) || then.Base() > mark.Start {
-		return nil, fmt.Errorf("%s: segments between the offsets %d and %d: %w", m.Partition.Prefix(), mark.Start, unnamed.End,
+	isLast := func(s Segment) bool { return s.End == mark.End && s.LastEpoch == mark.LastEpoch }
+	then.Tail = slices.Clone(r.named[:slices.IndexFunc(r.named, isLast)+1])
+	then.Tail = slices.DeleteFunc(then.Tail, func(s Segment) bool { return s.End <= mark.Start })
+	if !then.Empty() && then.Base() > mark.Start {
+		below := mark
+		below.End = then.Base()
+		if err := r.find(ctx, below.End); err != nil {
+			return nil, err
+		}
+		then.Tail = append(run(r.found, below), then.Tail...)
+	}
+	if then.Empty() || then.Base() > mark.Start { // the named segments may be of a later upload of the same records
+		if err := r.find(ctx, mark.End); err != nil {
+			return nil, err
+		}
+		then.Tail = run(r.found, mark)
+	}
+	if last, _ := then.Last(); !isLast(last) {
+		return nil, fmt.Errorf("%s: segments between the offsets %d and %d: %w", then.Partition.Prefix(), mark.Start, mark.End,
 			objstore.ErrNotFound)
 	}
 	return &then, nil
 }
 
-// run returns contiguous segments that hold the offsets of a mark, or nil. found is sorted by base offset. Of two
-// segments with the same end, the later leader's has replaced the other.
+// find extends found to the segments that begin below an offset.
+func (r *Rewinder) find(ctx context.Context, to int64) error {
+	if to <= r.foundTo {
+		return nil
+	}
+	more, _, err := FindAll(ctx, r.Store, r.Manifest.Partition, r.foundTo, to)
+	if err == nil {
+		r.found, r.foundTo = append(r.found, more...), to
+	}
+	return err
+}
+
+// run returns contiguous segments that hold the offsets of a mark, or nil. found is sorted by base offset.
 func run(found []Found, mark operations.Mark) (segments []Segment) {
-	byEnd := map[int64]Found{}
+	byEnd := map[int64][]Found{} // the segments up to which the records are complete
 	for _, s := range found {
-		_, continues := byEnd[s.Base]
-		if s.End > mark.Start && (continues || s.Base <= mark.Start) && s.LastEpoch <= mark.LastEpoch &&
-			s.LeaderEpoch >= byEnd[s.End].LeaderEpoch {
-			byEnd[s.End] = s
+		if s.End > mark.Start && (len(byEnd[s.Base]) > 0 || s.Base <= mark.Start) && s.LastEpoch <= mark.LastEpoch {
+			byEnd[s.End] = append(byEnd[s.End], s)
 		}
 	}
-	for s, ok := byEnd[mark.End]; ok; s, ok = byEnd[s.Base] {
-		segments = append(segments, s.Segment)
+	for end, epoch := mark.End, mark.LastEpoch; len(byEnd[end]) > 0; {
+		// After unclean elections, several logs have had this offset. Without its leader epoch, the latest leader's counts.
+		candidates := slices.DeleteFunc(slices.Clone(byEnd[end]), func(s Found) bool { return s.LastEpoch != epoch })
+		if len(candidates) == 0 {
+			candidates = byEnd[end]
+		}
+		s := Latest(candidates)
+		segments, end, epoch = append(segments, s.Segment), s.Base, s.epochBefore
 	}
 	slices.Reverse(segments)
 	return segments

@@ -101,7 +101,8 @@ var allowed = []rule{
 		"cluster/metadata", "cluster/replica", "cluster/tier/bucket", "cluster/tier/manifest", "engine/...", "protocol/...",
 	}},
 	{"cluster/tier", []string{
-		"cluster/metadata", "cluster/replica", "cluster/tier/backup", "cluster/tier/manifest", "engine/...", "protocol/...",
+		"cluster/metadata", "cluster/replica", "cluster/tier/backup", "cluster/tier/bucket", "cluster/tier/manifest", "engine/...",
+		"protocol/...",
 	}},
 
 	// The log of the schema registry.

@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
+	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
 	"kserver/internal/clock"
 	"kserver/protocol"
@@ -63,6 +64,9 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 		return p.report, nil
 	}
 	if err := r.adoptStore(ctx, p.target); err != nil {
+		return nil, err
+	}
+	if err := r.giveUpLater(ctx, p.point); err != nil {
 		return nil, err
 	}
 	if err := r.noteNewer(ctx, p.metadata, p.point, p.report); err != nil {
@@ -129,13 +133,15 @@ func (t *Topic) clusterRequest() *operations.RestoredTopic {
 
 // plan reads the backup, and checks that the cluster can take it. It changes nothing.
 func (r *Restorer) plan(ctx context.Context, without []string) (p *plan, err error) {
-	const attempts = 10 // a running cluster replaces its recovery point
-	for range attempts {
+	for range pointAttempts {
 		if p, err = r.planFor(ctx, without, r.Newest || r.NewestOffsets); !errors.Is(err, backup.ErrPointLost) {
 			return p, err
-		} else if r.laterPoint(ctx, p.point) == nil {
+		} else if r.laterPoints(ctx, p.offsets.points) == nil {
 			break
 		}
+	}
+	if !r.At.IsZero() {
+		return nil, fmt.Errorf("%w, or choose another recovery point", err)
 	}
 	if !r.AcceptDamage {
 		return nil, fmt.Errorf("%w, or restore the newest records with --accept-damage", err)
@@ -158,17 +164,35 @@ func (r *Restorer) planFor(ctx context.Context, without []string, newest bool) (
 		return nil, err
 	}
 	report := describe(m)
+	if !r.At.IsZero() {
+		points, err := r.loadAllPoints(ctx, m)
+		kept := len(slices.Collect(points.Kept()))
+		if err != nil && !manifest.Lost(err) {
+			return nil, err
+		} else if err := r.returnToAt(points); err != nil {
+			return nil, err
+		}
+		r.topicsAt(ctx, points.Safe, report)
+		report.LaterPoints = kept - 1 - len(points.History)
+	}
+	stored := map[string]metadata.UUID{}
+	for t := range m.Image.Topics() {
+		stored[t.Name] = t.ID
+	}
+	for _, t := range report.Topics {
+		stored[t.Name] = t.ID
+	}
 	for _, name := range without {
-		if t, ok := m.Image.Topic(name); !ok {
+		if id, ok := stored[name]; !ok {
 			return nil, fmt.Errorf("--without %s: the backup has no such topic", name)
-		} else if target.topics[name] == t.ID {
+		} else if target.topics[name] == id {
 			return nil, fmt.Errorf("--without %s: an earlier attempt has created the topic: delete it first", name)
 		}
 	}
 	report.Topics = slices.DeleteFunc(report.Topics, func(t *Topic) bool { return slices.Contains(without, t.Name) })
 	report.Rehearsal = r.Rehearse
 	p := &plan{target: target, metadata: m, report: report}
-	if err := r.checkTarget(ctx, target, m, report); err != nil {
+	if err := r.checkTarget(ctx, target, m, stored, report); err != nil {
 		return nil, err
 	}
 	return p, r.load(ctx, p, newest)
@@ -189,13 +213,18 @@ func (r *Restorer) load(ctx context.Context, p *plan, newest bool) (err error) {
 	if err := r.loadStored(ctx, p.report); err != nil {
 		return fmt.Errorf("%w\nif the objects cannot be repaired, leave the topic out with --without", err)
 	}
+	if p.report.findOlder(p.offsets.points); !r.At.IsZero() {
+		p.report.fitRetention(p.metadata)
+	}
 	if err := p.offsets.check(p.metadata, p.report.Topics); err != nil && !r.AcceptDamage {
 		return fmt.Errorf("%w\nput the objects back, or use --newest-offsets, or --accept-damage: groups may then start at the beginning", err)
 	} else if err != nil {
 		p.report.warnf("%v", err)
 	}
 	for _, t := range r.deleted(ctx, p.report) {
-		if _, known := p.metadata.Image.TopicByID(t.ID); t.Unconfirmed && !known {
+		_, known := p.metadata.Image.TopicByID(t.ID)
+		known = known || slices.ContainsFunc(p.report.Topics, func(back *Topic) bool { return back.ID == t.ID })
+		if t.Unconfirmed && !known {
 			p.report.warnf("the bucket has a topic %s that its metadata lacks: afterwards, run kserver restore topic %s", t.Name, t.ID)
 		} else if !known && p.point != nil && p.point.Topics[t.ID] != nil {
 			p.report.warnf("topic %s was deleted after the recovery point: if you need it, run kserver restore topic %s", t.Name, t.ID)
@@ -209,15 +238,17 @@ func (r *Restorer) load(ctx context.Context, p *plan, newest bool) (err error) {
 	return nil
 }
 
-// checkTarget fails unless the cluster can take the backup.
-func (r *Restorer) checkTarget(ctx context.Context, target *target, m *backup.Metadata, report *Report) error {
+// checkTarget fails unless the cluster can take the backup. stored has its topics, also those that the report leaves out.
+func (r *Restorer) checkTarget(ctx context.Context, target *target, m *backup.Metadata, stored map[string]metadata.UUID,
+	report *Report,
+) error {
 	if m.Cluster == target.Identity {
 		return errors.New("the backup is of this cluster, or has been restored into it completely: there is nothing to restore")
 	}
 	delete(target.topics, protocol.SchemasTopic) // the controller decides whether the stored one may replace it
 	err := checkNames(report.Topics, target.topics)
 	if err == nil {
-		err = checkNew(m.Image, target.topics)
+		err = checkNew(stored, target.topics)
 	}
 	if err == nil && r.Rehearse {
 		err = r.checkScratch(ctx, target)
@@ -245,9 +276,9 @@ func (r *Restorer) checkScratch(ctx context.Context, target *target) error {
 }
 
 // checkNew refuses a cluster that is in use: the stored ACLs, users and settings would apply to its topics too.
-func checkNew(stored *metadata.MetadataImage, existing map[string]metadata.UUID) error {
+func checkNew(stored, existing map[string]metadata.UUID) error {
 	for _, name := range slices.Sorted(maps.Keys(existing)) {
-		if _, ok := stored.Topic(name); !ok {
+		if _, ok := stored[name]; !ok {
 			return fmt.Errorf("the cluster is not new: it has the topic %s, which the backup does not have: "+
 				"connect to the new cluster, or delete such topics first", name)
 		}

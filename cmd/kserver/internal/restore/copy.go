@@ -19,15 +19,15 @@ import (
 	"kserver/protocol/operations"
 )
 
-// RestoreTopicAs restores a topic under another name: a live topic as of the recovery point, and a deleted one with its newest
-// records. It continues the copy of an earlier call. The report may be set in spite of an error.
+// RestoreTopicAs restores a topic under another name: as of the recovery point if it is live or r.At is set, and otherwise with its
+// newest records. It continues the copy of an earlier call. The report may be set in spite of an error.
 func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*Report, error) {
 	existing, m, err := r.inspectOwner(ctx)
 	if err != nil {
 		return nil, err
 	}
 	report := &Report{}
-	source, err := r.chooseDeleted(ctx, m, nameOrID, existing, report)
+	source, err := r.chooseSource(ctx, m, nameOrID, name, existing, report)
 	if err != nil {
 		return report, err
 	}
@@ -41,7 +41,7 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 	if err != nil {
 		return report, err
 	}
-	if err := r.loadSource(ctx, c, live, report); err != nil {
+	if err := r.loadSource(ctx, m, c, live, report); err != nil {
 		return report, err
 	}
 	for i, s := range source.Stored {
@@ -60,6 +60,46 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 	return report, errors.Join(r.endCopy(ctx, c), r.awaitServed(ctx, report.Topics))
 }
 
+// chooseSource is chooseDeleted, but with r.At among the topics of that recovery point.
+func (r *Restorer) chooseSource(ctx context.Context, m *backup.Metadata, nameOrID, name string, existing map[string]metadata.UUID,
+	report *Report,
+) (*Topic, error) {
+	if r.At.IsZero() {
+		return r.chooseDeleted(ctx, m, nameOrID, existing, report)
+	}
+	points, err := r.loadAllPoints(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	point, err := r.pointForCopy(points, name)
+	if err != nil {
+		return nil, err
+	}
+	topics := slices.DeleteFunc(append(describe(m).Topics, r.deleted(ctx, report)...), func(t *Topic) bool { return point.Topics[t.ID] == nil })
+	t, err := choose(topics, nameOrID, existing)
+	if err != nil {
+		return nil, errNotInPoint(nameOrID, point)
+	}
+	return t, nil
+}
+
+func errNotInPoint(topic string, point *backup.Point) error {
+	return fmt.Errorf("the recovery point of %s has no records of a topic %s: see kserver restore list",
+		operations.PointTime(point.Taken), topic)
+}
+
+// pointForCopy returns the point that r.At selects. An unfinished copy to the given name may have one that is no longer kept.
+func (r *Restorer) pointForCopy(points *backup.Points, name string) (*backup.Point, error) {
+	kept := slices.Collect(points.Kept())
+	for _, c := range points.Copies {
+		if c.Name == name && c.Point != nil && !slices.ContainsFunc(kept, func(p *backup.Point) bool { return p.Is(c.Point.Taken) }) {
+			kept = append(kept, c.Point)
+		}
+	}
+	slices.SortStableFunc(kept, func(a, b *backup.Point) int { return a.Taken.Compare(b.Taken) })
+	return r.pointAt(kept)
+}
+
 // beginCopy checks a copy with the cluster, and notes it in the bucket. From then on, the source's leaders keep its records.
 // The next recovery point may come at any moment, so nothing slow may precede this.
 func (r *Restorer) beginCopy(ctx context.Context, m *backup.Metadata, source *Topic, name string, live bool) (c *backup.Copy, _ error) {
@@ -69,13 +109,25 @@ func (r *Restorer) beginCopy(ctx context.Context, m *backup.Metadata, source *To
 	}
 	checked := false
 	err = r.updatePoints(ctx, func(points *backup.Points) error {
-		if i := slices.IndexFunc(points.Copies, func(c *backup.Copy) bool { return c.Name == name && c.Source == source.ID }); i >= 0 {
-			c = points.Copies[i]
-		} else {
-			c = &backup.Copy{Name: name, ID: id, Source: source.ID}
-			if points.Copies = append(points.Copies, c); live {
-				c.Point = pointOf(source.Topic, points, m)
+		c = &backup.Copy{Name: name, ID: id, Source: source.ID}
+		if !r.At.IsZero() {
+			point, err := r.pointForCopy(points, name)
+			if err != nil {
+				return err
+			} else if point.Topics[source.ID] == nil {
+				return errNotInPoint(source.Name, point)
 			}
+			c.Point = point.Only(source.ID, source.ID)
+		} else if live {
+			c.Point = pointOf(source.Topic, points, m)
+		}
+		switch i := slices.IndexFunc(points.Copies, func(c *backup.Copy) bool { return c.Name == name && c.Source == source.ID }); {
+		case i < 0:
+			points.Copies = append(points.Copies, c)
+		case r.At.IsZero() || points.Copies[i].Point.Is(c.Point.Taken):
+			c = points.Copies[i]
+		default: // the objects of the earlier attempt expire by themselves
+			points.Copies[i] = c
 		}
 		if c.Until = time.Now().Add(backup.CopyTime).UTC(); checked {
 			return nil
@@ -120,7 +172,7 @@ func (r *Restorer) checkCopy(ctx context.Context, source *Topic, c *backup.Copy)
 }
 
 // loadSource finds the records of the report's only topic. It ends the copy if there are none.
-func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, report *Report) error {
+func (r *Restorer) loadSource(ctx context.Context, m *backup.Metadata, c *backup.Copy, live bool, report *Report) error {
 	t := report.Topics[0]
 	if t.point = c.Point; t.point != nil {
 		report.RecoveryPoint = t.point.Taken
@@ -129,11 +181,14 @@ func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, re
 	if err == nil && !live && t.point == nil {
 		_, err = r.awaitDeletion(ctx, t, report)
 	}
-	switch {
+	switch r.findOlder(ctx, m, report); {
 	case errors.Is(err, backup.ErrIncomplete):
 		return fmt.Errorf("%w, which works only for a deleted topic and without --as", err)
 	case err != nil:
 		return err
+	case !t.hasRecords(true) && !t.hasRecords(false) && t.Older != nil:
+		return errors.Join(fmt.Errorf("the topic %s has no records at this recovery point, but %d at an older one: use --at %s",
+			t.Name, t.Older.Offsets, operations.PointTime(t.Older.Taken)), r.endCopy(ctx, c))
 	case !t.hasRecords(true) && !t.hasRecords(false):
 		return errors.Join(fmt.Errorf("the backup has no records of the topic %s: see kserver restore list", t.Name), r.endCopy(ctx, c))
 	case live || r.DryRun:
@@ -151,16 +206,22 @@ func (t *Topic) hasRecords(snapshot bool) bool {
 // which the restore is to repair.
 func (t *Topic) copiedAs(c *backup.Copy) *Topic {
 	out := &Topic{Topic: t.Topic, CopyOf: t.Name, Stored: t.Stored, point: c.Point.Only(t.ID, c.ID)}
-	out.Name, out.ID, out.Configs = c.Name, c.ID, map[string]string{}
-	maps.Copy(out.Configs, t.Configs)
+	out.Name, out.ID, out.Older, out.Configs = c.Name, c.ID, t.Older, withPolicy(t.Configs, t.hasRecords(false))
 	out.Configs["retention.ms"], out.Configs["retention.bytes"] = "-1", "-1"
-	delete(out.Configs, "remote.log.copy.disable")
-	delete(out.Configs, "remote.log.delete.on.disable")
-	if t.hasRecords(false) {
-		out.Configs["cleanup.policy"], out.Configs["remote.storage.enable"] = "delete", "true"
+	return out
+}
+
+// withPolicy returns a copy of a topic's settings that makes it tiered, or else compacted.
+func withPolicy(settings map[string]string, tiered bool) map[string]string {
+	out := map[string]string{}
+	maps.Copy(out, settings)
+	delete(out, "remote.log.copy.disable")
+	delete(out, "remote.log.delete.on.disable")
+	if tiered {
+		out["cleanup.policy"], out["remote.storage.enable"] = "delete", "true"
 	} else {
-		out.Configs["cleanup.policy"] = "compact"
-		delete(out.Configs, "remote.storage.enable")
+		out["cleanup.policy"] = "compact"
+		delete(out, "remote.storage.enable")
 	}
 	return out
 }

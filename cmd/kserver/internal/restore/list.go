@@ -21,6 +21,9 @@ import (
 // readers is the number of partitions whose objects are read at a time.
 const readers = 16
 
+// pointAttempts bounds the attempts to read a recovery point, which a running cluster may replace.
+const pointAttempts = 10
+
 var errNoBackup = errors.New("the bucket has no backup of a cluster: check remote.log.storage.url")
 
 // List describes what the bucket holds.
@@ -31,12 +34,16 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 	}
 	report := r.describeBucket(ctx, m)
 	points, err := r.loadPoints(ctx, m)
-	if err != nil {
+	if err != nil && !r.At.IsZero() {
+		return nil, err
+	} else if err := cmp.Or(err, points.Damage); err != nil {
 		report.warnf("%v", err)
 	}
 	report.returnTo(points, m)
+	report.describePoints(points)
+	r.measureHistory(ctx, m, report)
 	for _, err := range report.eachStored(func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
-		return r.followPoint(ctx, t.point, func(point *backup.Point) (*backup.Stored, error) { return r.listStored(ctx, p, markIn(point, p)) })
+		return r.followPoints(ctx, points, func(now *backup.Points) (*backup.Stored, error) { return r.listStored(ctx, p, t.markIn(now, p)) })
 	}) {
 		report.warnf("%v", err)
 	}
@@ -55,12 +62,13 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 	return report, nil
 }
 
-// listStored describes a partition at a mark, which may be nil. It searches the store only for records that were deleted since.
+// listStored describes a partition at a mark, which may be nil. For the newest point, it reads more than the
+// manifest only if records were deleted since.
 func (r *Restorer) listStored(ctx context.Context, p manifest.Partition, at *operations.Mark) (*backup.Stored, error) {
 	s, err := backup.LoadStored(ctx, r.Store, p)
 	switch {
 	case s == nil || at == nil:
-	case at.Start < s.Start:
+	case at.Start < s.Start || !r.At.IsZero():
 		return backup.LoadStoredAt(ctx, r.Store, p, at)
 	default:
 		s.Newer, s.Start, s.End = s.After(at.End), at.Start, at.End
@@ -68,18 +76,26 @@ func (r *Restorer) listStored(ctx context.Context, p manifest.Partition, at *ope
 	return s, err
 }
 
-// followPoint calls load, and after an error again if a running cluster has replaced the point.
-func (r *Restorer) followPoint(ctx context.Context, point *backup.Point, load func(*backup.Point) (*backup.Stored, error)) (
-	*backup.Stored, error,
+// followPoints calls load, and after an error again if a running cluster has changed the points.
+func (r *Restorer) followPoints(ctx context.Context, points *backup.Points, load func(*backup.Points) (*backup.Stored, error)) (
+	s *backup.Stored, err error,
 ) {
-	for {
-		s, err := load(point)
-		if err == nil {
-			return s, nil
-		} else if point = r.laterPoint(ctx, point); point == nil {
-			return s, err
+	for range pointAttempts {
+		if s, err = load(points); err == nil {
+			break
+		} else if points = r.laterPoints(ctx, points); points == nil {
+			break
 		}
 	}
+	return s, err
+}
+
+// markIn returns the mark of a partition in the safe point, or nil if the topic returns to no point.
+func (t *Topic) markIn(points *backup.Points, p manifest.Partition) *operations.Mark {
+	if t.point == nil {
+		return nil
+	}
+	return markIn(points.Safe, p)
 }
 
 // Verify is List, but reads and checks every object that a restore needs, and fails if one is missing or damaged.
@@ -98,11 +114,17 @@ func (r *Restorer) Verify(ctx context.Context) (*Report, error) {
 		return report, err
 	}
 	report.returnTo(offsets.points, m)
-	errs := report.eachStored(func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
-		return r.followPoint(ctx, t.point, func(point *backup.Point) (*backup.Stored, error) {
-			return backup.Verify(ctx, r.Store, p, markIn(point, p), backup.Downloaded)
+	report.describePoints(offsets.points)
+	r.measureHistory(ctx, m, report)
+	verify := func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
+		return r.followPoints(ctx, offsets.points, func(now *backup.Points) (*backup.Stored, error) {
+			return backup.Verify(ctx, r.Store, p, t.markIn(now, p), backup.Downloaded, olderMarks(now, p)...)
 		})
-	})
+	}
+	errs := append(report.eachStored(verify), offsets.points.Damage)
+	if len(offsets.points.History) > 0 && offsets.damage == nil {
+		errs = append(errs, (&Report{Topics: withOffsets(nil, m)}).eachStored(verify)...)
+	}
 	report.OffsetsAsOf = offsets.asOf()
 	return report, errors.Join(errors.Join(errs...), unreadable, offsets.check(m, report.Topics))
 }

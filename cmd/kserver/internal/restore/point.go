@@ -24,8 +24,16 @@ const atRisk = "topics end at different times. Applications that keep a position
 const overdueMargin = 10 * time.Minute
 
 // loadPoints returns empty points for a bucket that has none, and together with the error for one that has damaged ones. They are
-// empty too if an earlier release has run since.
+// empty too if an earlier release has run since. With r.At, they end at that time.
 func (r *Restorer) loadPoints(ctx context.Context, m *backup.Metadata) (*backup.Points, error) {
+	points, err := r.loadAllPoints(ctx, m)
+	if err != nil && (r.At.IsZero() || !manifest.Lost(err)) {
+		return points, err
+	}
+	return points, r.returnToAt(points)
+}
+
+func (r *Restorer) loadAllPoints(ctx context.Context, m *backup.Metadata) (*backup.Points, error) {
 	points, err := backup.LoadPoints(ctx, r.Store)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return points, nil
@@ -72,20 +80,22 @@ func markIn(point *backup.Point, p manifest.Partition) *operations.Mark {
 	return new(point.Mark(p))
 }
 
-// laterPoint returns the recovery point that a running cluster has put in the place of point, or nil.
-func (r *Restorer) laterPoint(ctx context.Context, point *backup.Point) *backup.Point {
-	if point == nil {
+// laterPoints returns the points if a running cluster has changed them since they were read, and otherwise nil.
+func (r *Restorer) laterPoints(ctx context.Context, read *backup.Points) *backup.Points {
+	now, err := backup.ReloadPoints(ctx, r.Store, read)
+	if err != nil || read.Safe == nil || r.returnToAt(now) != nil {
 		return nil
 	}
-	if now, err := backup.LoadPoints(ctx, r.Store); err == nil && !now.Safe.Is(point.Taken) {
-		return now.Safe
+	same := func(a, b *backup.Point) bool { return a.Is(b.Taken) }
+	if now.Safe == nil || slices.EqualFunc(slices.Collect(now.Kept()), slices.Collect(read.Kept()), same) {
+		return nil
 	}
-	return nil
+	return now
 }
 
 // checkAge leaves it to the user to give up the records of a long time, in which the old cluster published no recovery point.
 func (r *Restorer) checkAge(ctx context.Context, p *plan) error {
-	if p.report.NewerRecords == 0 {
+	if p.report.NewerRecords == 0 || !r.At.IsZero() {
 		return nil
 	}
 	owner, _, err := bucket.ReadOwner(ctx, r.Store) // takeOver reports its errors

@@ -38,6 +38,8 @@ type Restorer struct {
 	AcceptDamage bool
 	// Newest restores all records in the bucket, in place of the recovery point. NewestOffsets does so for the group offsets too.
 	Newest, NewestOffsets bool
+	// At selects the newest recovery point that was taken at or before it. The zero value selects the newest of all.
+	At time.Time
 	// AcceptOldPoint returns to a recovery point even if the next ones were held back for long.
 	AcceptOldPoint bool
 	// DryRun makes every operation return after its checks. Only the probe of checkBrokers is written, and deleted again.
@@ -60,6 +62,12 @@ type Report struct {
 	// next point was waiting for, if that is known.
 	RecoveryPoint time.Time            `json:"recoveryPoint,omitzero"`
 	HeldBackBy    *operations.Obstacle `json:"heldBackBy,omitempty"`
+	// Points has the kept recovery points, oldest first, and HistoryBytes the size of the objects that only they need, if it is
+	// known. Only List and Verify set them.
+	Points       []Point `json:"points,omitempty"`
+	HistoryBytes *int64  `json:"historyBytes,omitempty"`
+	// LaterPoints counts the recovery points that a restore of the cluster gives up.
+	LaterPoints int `json:"laterPoints,omitempty"`
 	// NewerRecords is the sum of Topic.Newer.
 	NewerRecords int64 `json:"newerRecords"`
 	// OffsetsCut counts the group offsets that were after the end of their restored partition.
@@ -93,6 +101,8 @@ type Topic struct {
 	Stored []*backup.Stored `json:"stored"`
 	// Damaged is true if some partitions could not be read.
 	Damaged bool `json:"damaged,omitempty"`
+	// Older is nil unless an earlier recovery point has records that Stored lacks.
+	Older *Older `json:"older,omitempty"`
 
 	point *backup.Point // to which the topic returns; nil for its newest records
 }

@@ -44,6 +44,7 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 	if !slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil }) {
 		return nil, fmt.Errorf("the bucket has no records of the topic %s", t.Name)
 	}
+	r.findOlder(ctx, m, report)
 	if err := checkNames(report.Topics, existing); err != nil {
 		return nil, fmt.Errorf("%w\nor keep that topic, and restore the deleted one beside it with --as NAME", err)
 	}
@@ -194,7 +195,7 @@ func (r *Restorer) validate(ctx context.Context, t *operations.RestoredTopic) er
 		return fmt.Errorf("%w\na restore to the recovery point needs this release on all nodes", err)
 	}
 	if err == nil && t.Marks != nil && before.Ends != nil && !slices.Equal(before.Ends, t.Ends) {
-		return fmt.Errorf("an earlier attempt has restored the newest records of the topic %s: go on with --newest, "+
+		return fmt.Errorf("an earlier attempt has restored the topic %s to another end: go on with its --newest or --at, "+
 			"or start the cluster again on empty disks", t.Name)
 	}
 	return err

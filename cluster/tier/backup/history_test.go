@@ -1,0 +1,87 @@
+package backup
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"kserver/engine/objstore/objstoretest"
+)
+
+func pointsOf(t *testing.T, n int) (*objstoretest.Store, *Points) {
+	store, points := objstoretest.New(nil), &Points{}
+	for i := range n {
+		points.Pending = &Point{Taken: time.Unix(int64(1+i), 1).UTC()}
+		points.Publish(true)
+		err := points.Write(t.Context(), store)
+		if err == nil {
+			points, err = LoadPoints(t.Context(), store)
+		}
+		if err != nil || len(points.History) != i || len(points.Copies) > 0 {
+			t.Fatal(points, err)
+		}
+	}
+	return store, points
+}
+
+// Release 0.6 knows no History, and removes the expired copies before it deletes any object.
+func TestEarlierBrokerEndsTheHistory(t *testing.T) {
+	store, _ := pointsOf(t, 3)
+	for _, isBroker := range []bool{false, true} {
+		var old Points
+		version, err := get(t.Context(), store, pointsKey, &old)
+		if isBroker && !old.DropExpiredCopies(time.Unix(0, 0)) {
+			t.Fatal("the broker has no reason to write the points")
+		}
+		if err == nil {
+			_, err = put(t.Context(), store, pointsKey, &old, version)
+		}
+		if err == nil {
+			err = SweepHistory(t.Context(), store)
+		}
+		points, _ := LoadPoints(t.Context(), store)
+		if ended := len(points.History)+len(store.Keys(historyPrefix)) == 0; err != nil || ended != isBroker || points.Safe == nil {
+			t.Errorf("a broker: %t, history: %v, %v", isBroker, points.History, err)
+		}
+	}
+}
+
+func TestDamagedPointIsReported(t *testing.T) {
+	store, points := pointsOf(t, 3)
+	store.Remove(historyKey(points.History[0].Taken))
+	if points, err := LoadPoints(t.Context(), store); err != nil || points.Damage == nil || len(points.History) != 1 {
+		t.Error(points, err)
+	}
+}
+
+func TestOnlyAClaimEndsTheHistory(t *testing.T) {
+	for cluster, want := range map[string]int{"": 0, "restored": 3} {
+		_, points := pointsOf(t, 3)
+		points.Pending = &Point{Cluster: cluster, Generation: 2}
+		if points.Publish(true); len(points.History) != want {
+			t.Errorf("cluster %q keeps %d points", cluster, len(points.History))
+		}
+	}
+}
+
+func TestHeadDoesNotRepeatSharedParts(t *testing.T) {
+	for _, parts := range []int{10, 2000} {
+		a := &Archive{prefix: "p/"}
+		for i := range parts + 40 {
+			if a.Parts = append(slices.Clone(a.Parts), Part{SHA256: digest(fmt.Append(nil, i))}); i >= parts {
+				a.Earlier = append(a.Earlier, Version{Sequence: int64(i), Parts: a.Parts, Content: contentOf(a.Parts)})
+			}
+		}
+		b, _ := json.Marshal(a)
+		read, old := &Archive{prefix: "p/"}, plainArchive{}
+		if err := json.Unmarshal(b, read); err != nil || !reflect.DeepEqual(read, a) {
+			t.Fatalf("%d parts: the head has changed: %v", parts, err)
+		}
+		if json.Unmarshal(b, &old) != nil || len(b) > 1<<20 || (len(old.Earlier) == len(a.Earlier)) != (parts == 10) {
+			t.Errorf("%d parts: %d bytes, of which earlier releases read %d versions", parts, len(b), len(old.Earlier))
+		}
+	}
+}

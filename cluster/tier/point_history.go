@@ -1,0 +1,147 @@
+package tier
+
+import (
+	"slices"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/bucket"
+	"kserver/cluster/tier/manifest"
+	"kserver/internal/planted"
+	"kserver/protocol/operations"
+)
+
+// defaultRetention is the default of remote.log.backup.retention.ms in a bucket that keeps history.
+const defaultRetention = 24 * time.Hour
+
+// checkHistory finds out whether the bucket keeps history. It does from the time that the retention is first set.
+func (p *points) checkHistory(generation int64) error {
+	if p.generation != generation { // after a claim, it may be another store
+		keeps, err := bucket.KeepsHistory(p.ctx, p.m.cfg.Store)
+		if err != nil {
+			return err
+		}
+		p.keepsHistory.Store(keeps)
+		p.generation = generation
+	}
+	if set := p.m.cfg.Retention(-1) >= 0; !set || p.keepsHistory.Load() {
+		return nil
+	}
+	err := bucket.KeepHistory(p.ctx, p.m.cfg.Store)
+	p.keepsHistory.Store(err == nil)
+	return err
+}
+
+// retention returns for how long a point is kept. By default that does not prolong the grace period of deleted topics.
+func (p *points) retention() time.Duration {
+	if !p.keepsHistory.Load() {
+		return p.m.cfg.Retention(0)
+	}
+	return p.m.cfg.Retention(min(defaultRetention, p.m.cfg.Grace()))
+}
+
+// publish makes the pending point the safe one, and thins out the history.
+func (p *points) publish(stored *backup.Points) {
+	stored.Publish(p.retention() > 0)
+	p.expire(stored)
+	stored.Thin(p.earliest())
+}
+
+// expire removes the points that have passed the retention, and reports whether there were any. A new cluster leaves them alone
+// until its own first point, because its restore may need any of them.
+func (p *points) expire(stored *backup.Points) bool {
+	if stored.Safe == nil || stored.Safe.Cluster != p.m.cfg.Image().Identity() {
+		return false
+	}
+	if retention := p.retention(); retention > 0 {
+		return stored.Expire(p.earliest().Add(-retention))
+	}
+	had := len(stored.History) > 0
+	stored.History = nil // also those of a clock that was ahead
+	return had
+}
+
+// warnOfLosses logs the points that have left the history for another reason than their age.
+func (p *points) warnOfLosses(known, stored *backup.Points) {
+	if stored.Damage != nil {
+		p.m.cfg.Logger.Warn("giving up older recovery points that cannot be read", "err", stored.Damage)
+	}
+	if known == nil || len(known.History) == 0 || len(stored.History) > 0 {
+		return
+	}
+	if newest := known.History[len(known.History)-1]; p.now().Sub(newest.Taken) < p.retention()/2 {
+		p.m.cfg.Logger.Warn("the older recovery points were given up: a broker runs an earlier release, or the bucket was claimed",
+			"points", len(known.History))
+	}
+}
+
+// needs is what the recovery points may need of a partition.
+type needs struct {
+	marks []operations.Mark
+	// unknown means that there may be other marks.
+	unknown bool
+}
+
+// match reports whether f may be true for a mark. In doubt it says yes.
+func (n needs) match(f func(operations.Mark) bool) bool {
+	return n.unknown || slices.ContainsFunc(n.marks, f)
+}
+
+// overlap reports whether a mark may have offsets of a segment.
+func (n needs) overlap(s manifest.Segment) bool {
+	return n.match(func(m operations.Mark) bool { return max(s.Base, m.Start) < min(s.End, m.End) })
+}
+
+// needsOf returns the needs of a task's partition. A later point needs only what the task's log has then.
+func (p *points) needsOf(t *task) (n needs) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case planted.Is(planted.PointNotKept):
+		return n
+	case p.knownAt.Before(t.started):
+		return needs{unknown: true}
+	}
+	id := t.p.id
+	if n.marks = p.known.Marks(id); planted.Is(planted.HistoryNotKept) {
+		n.marks = []operations.Mark{p.known.Safe.Mark(id), p.known.Pending.Mark(id)}
+	}
+	s := p.cut.shareOf(id)
+	if s == nil || s.task != t { // an earlier leader may yet add its mark
+		n.unknown = p.waitsFor(id)
+		return n
+	}
+	if s.target != nil {
+		n.marks = append(n.marks, *s.target)
+	}
+	if o := s.result(); o != nil {
+		n.marks = append(n.marks, o.mark)
+	}
+	return n
+}
+
+// keepsBefore reports whether the history has, or is about to get, a point that was taken before t. In doubt it says yes.
+func (p *points) keepsBefore(t time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.known == nil {
+		return true
+	}
+	for oldest := range p.known.Kept() {
+		return p.keepsOlder() && oldest.Taken.Before(t)
+	}
+	return p.keepsOlder() && p.known.Pending != nil && p.known.Pending.Taken.Before(t)
+}
+
+// keepsOlder reports whether the points have a history. Only then do they keep the records of a topic that is deleted, or no longer
+// tiered. mu is held, and known is set.
+func (p *points) keepsOlder() bool { return len(p.known.History) > 0 || p.retention() > 0 }
+
+// PointNeeds reports whether a recovery point may need the records of a deleted topic.
+func (m *Manager) PointNeeds(topic metadata.UUID) bool {
+	p := m.points
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.known == nil || p.keepsOlder() && p.known.Has(topic)
+}
