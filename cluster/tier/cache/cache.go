@@ -134,7 +134,7 @@ func New(cfg Config) *Cache {
 	return c
 }
 
-// SetRate sets the download quota in bytes per second. Pages and indexes are exempt.
+// SetRate sets the download quota in bytes per second. Pages and indexes that readers wait for are exempt.
 func (c *Cache) SetRate(bytesPerSecond int64) {
 	c.quota.SetRate(float64(bytesPerSecond))
 	c.mu.Lock()
@@ -189,7 +189,8 @@ func Value[T any](c *Cache, key Key, w Waiter, load func(context.Context, objsto
 }
 
 // Run starts task, which must not block, with the sharing and the backoff of a load. Its success is not
-// remembered, so Run returns ErrPending or the task's last error.
+// remembered, so Run returns ErrPending or the task's last error. A missing object is logged and counted
+// only if a task fails with objstore.ErrNotFound.
 func (c *Cache) Run(key Key, w Waiter, task func(done func(error))) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -239,7 +240,10 @@ func (c *Cache) succeed(e *entry) {
 // backoff. mu is held.
 func (c *Cache) fail(e *entry, err error) {
 	e.state, e.err = failed, err
-	c.wakes.Post(func() { c.report(e.key.Object, err) })
+	// A missing object is no fault if a newer manifest does not name it. The task that reads the manifest decides.
+	if e.task != nil || !errors.Is(err, objstore.ErrNotFound) {
+		c.wakes.Post(func() { c.report(e.key.Object, err) })
+	}
 	c.wake(&e.waiters)
 	if c.ctx.Err() != nil {
 		return

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -147,7 +148,7 @@ func TestFailedDownloads(t *testing.T) {
 	}{
 		"altered":   {func(f *fixture) { f.store.Alter("a", 100) }, manifest.ErrCorrupt, [3]int64{0, 1, 0}},
 		"truncated": {func(f *fixture) { f.store.Truncate("a", 100) }, manifest.ErrCorrupt, [3]int64{0, 1, 0}},
-		"deleted":   {func(f *fixture) { f.store.Remove("a") }, objstore.ErrNotFound, [3]int64{0, 1, 0}},
+		"deleted":   {func(f *fixture) { f.store.Remove("a") }, objstore.ErrNotFound, [3]int64{}},
 		"outage":    {func(f *fixture) { f.store.SetOutage(objstoretest.ErrInjected) }, objstoretest.ErrInjected, [3]int64{1, 0, 0}},
 		"broken body": {func(f *fixture) {
 			f.store.SetFaults(func(objstoretest.Op, string) objstoretest.Fault { return objstoretest.FailAfter })
@@ -169,7 +170,7 @@ func TestFailedDownloads(t *testing.T) {
 			if got := [3]int64{m.StoreErrors.Load(), m.Damaged.Load(), m.DiskErrors.Load()}; got != c.counts || m.FileBytes.Load() != 0 {
 				t.Errorf("counted %v, want %v; %d bytes are in use", got, c.counts, m.FileBytes.Load())
 			}
-			if n := strings.Count(f.log.String(), "cannot read remote data"); n != 1 {
+			if n := strings.Count(f.log.String(), "cannot read remote data"); int64(n) != slices.Max(c.counts[:]) {
 				t.Errorf("the log: %s", &f.log)
 			}
 
@@ -231,9 +232,9 @@ func TestStalledResponsesYieldToReaders(t *testing.T) {
 	f.advance(0)
 	first, _ := f.read(a, w)
 	second, _ := f.read(b, w)
-	f.ReadAhead(c, 1)
+	f.ReadAhead(c)
 	f.advance(time.Minute)
-	f.ReadAhead(c, 1)
+	f.ReadAhead(c)
 	if f.advance(0); a.Verify(bytesOf(first)) != nil {
 		t.Fatal("a response was cut off although no reader waits")
 	}
@@ -336,7 +337,7 @@ func TestReadAheadYieldsToReaders(t *testing.T) {
 	f, w := newFixture(t, nil), new(wakes)
 	a, b, c := f.small("a"), f.small("b"), f.small("c")
 	for _, src := range []Source{a, b, c} {
-		f.ReadAhead(src, 1)
+		f.ReadAhead(src)
 	}
 	if f.advance(0); f.store.Calls(objstoretest.Get) != 2 {
 		t.Fatal("read-ahead evicted a chunk that was not read yet")

@@ -21,11 +21,10 @@ type Chunk struct {
 	c *Cache
 	e *entry
 	// These fields do not change once the chunk is ready.
-	name   string
-	id     pagecache.FileID
-	marks  []mark
-	runs   []run
-	window int
+	name  string
+	id    pagecache.FileID
+	marks []mark
+	runs  []run
 
 	// Cache.mu guards these fields.
 	pins                 int
@@ -36,12 +35,12 @@ type Chunk struct {
 }
 
 // lookUp returns the entry of a chunk, or a new one that is not yet in the cache. mu is held.
-func (c *Cache) lookUp(src Source, window int) *entry {
+func (c *Cache) lookUp(src Source) *entry {
 	key := Key{Object: src.Object, From: src.Position, To: src.Position + int64(src.Size)}
 	e := c.entries[key]
 	if e == nil {
 		e = &entry{key: key}
-		e.chunk = &Chunk{Source: src, c: c, e: e, window: window}
+		e.chunk = &Chunk{Source: src, c: c, e: e}
 	}
 	return e
 }
@@ -52,7 +51,7 @@ func (c *Cache) lookUp(src Source, window int) *entry {
 func (c *Cache) Chunk(src Source, w Waiter) (*Chunk, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := c.lookUp(src, 0)
+	e := c.lookUp(src)
 	if err := c.want(e, w); err != nil {
 		return nil, err
 	}
@@ -63,18 +62,14 @@ func (c *Cache) Chunk(src Source, w Waiter) (*Chunk, error) {
 	return e.chunk, nil
 }
 
-// ReadAhead downloads a chunk if an executor is free and there is room. window is the result of its
-// Window method.
-func (c *Cache) ReadAhead(src Source, window int) {
+// ReadAhead downloads a chunk if an executor is free and there is room.
+func (c *Cache) ReadAhead(src Source) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.lookUp(src, window); e.state == idle {
+	if e := c.lookUp(src); e.state == idle {
 		c.enqueue(e, nil)
 	}
 }
-
-// Window returns how many chunks were being read ahead when this one was requested.
-func (k *Chunk) Window() int { return k.window }
 
 // finish tells the cache that a reader needs no more of the chunk, which may therefore be evicted.
 func (k *Chunk) finish() {

@@ -20,7 +20,8 @@ const (
 type pool struct {
 	free    []serial.Executor
 	running int
-	// The queues, by falling priority: pages and indexes, chunks that a reader waits for, other chunks.
+	// The queues, by falling priority: the pages and indexes that readers wait for, the chunks that they wait
+	// for, and all that is read ahead.
 	values, wanted, ahead []*entry
 	// overflow holds the waiters whose load did not fit in its queue.
 	overflow waiters
@@ -29,15 +30,21 @@ type pool struct {
 	timed    bool          // a timer will call dispatch
 }
 
+// queueOfWanted returns the queue for an entry that a reader waits for.
+func (p *pool) queueOfWanted(e *entry) *[]*entry {
+	if e.chunk == nil {
+		return &p.values
+	}
+	return &p.wanted
+}
+
 // enqueue queues the load of an idle entry. If the queue is full, w is woken when it has room. mu is held.
 func (c *Cache) enqueue(e *entry, w Waiter) {
 	p := &c.pool
-	queue := &p.wanted
+	queue := p.queueOfWanted(e)
 	switch {
 	case e.task != nil:
 		queue = nil
-	case e.load != nil:
-		queue = &p.values
 	case w == nil:
 		queue = &p.ahead
 	}
@@ -66,13 +73,13 @@ func (c *Cache) enqueue(e *entry, w Waiter) {
 // promote records that a reader now waits for an entry that was read ahead. mu is held.
 func (c *Cache) promote(e *entry) {
 	e.ahead = false
-	if e.chunk == nil {
-		return
+	if e.chunk != nil {
+		c.Metrics.Misses.Add(1)
 	}
-	c.Metrics.Misses.Add(1)
 	p := &c.pool
-	if i := slices.Index(p.ahead, e); i >= 0 && len(p.wanted) < c.cfg.MaxQueued {
-		p.ahead, p.wanted = slices.Delete(p.ahead, i, i+1), append(p.wanted, e)
+	queue := p.queueOfWanted(e)
+	if i := slices.Index(p.ahead, e); i >= 0 && len(*queue) < c.cfg.MaxQueued {
+		p.ahead, *queue = slices.Delete(p.ahead, i, i+1), append(*queue, e)
 		c.dispatch()
 	}
 }
@@ -123,6 +130,9 @@ func (c *Cache) next() *entry {
 			queue = &p.ahead
 		}
 		e := (*queue)[0]
+		if e.chunk == nil {
+			return shift(queue)
+		}
 		if c.reserve(e, now) {
 			p.turn, p.fullAt = c.quota.Reserve(int(e.chunk.Size), now), time.Time{}
 			return shift(queue)

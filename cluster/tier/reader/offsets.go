@@ -9,10 +9,6 @@ import (
 	"kserver/engine/index"
 )
 
-// minReadAheadBytes is the smallest fetch size that starts read-ahead. Smaller reads only look at one
-// record, as for the lag of a group.
-const minReadAheadBytes = 16 << 10
-
 // Prepare implements replica.Remote.
 func (r *Reader) Prepare(id replica.RemoteID, q *replica.RemoteRead, w replica.RemoteWaiter) error {
 	l := r.begin(id, w)
@@ -47,7 +43,12 @@ func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.Remo
 		return replica.RemoteRecords{}, err
 	}
 	if q.MaxBytes >= minReadAheadBytes {
-		l.readAhead(end, q.UpTo, min(max(1, 2*chunk.Window()), r.Cache.Threads()))
+		cost := int64(found.Range.Len())
+		if found.End >= end {
+			cost += chunkCost(int64(chunk.Size)) - int64(chunk.Size)
+		}
+		window := r.sequences.advance(l.p, q.Offset, found.End, cost)
+		l.readAhead(end, q.UpTo, min(window, int64(r.Cache.Threads())*manifest.ChunkBytes))
 	}
 	records := replica.RemoteRecords{Range: found.Range}
 	if q.Committed {
@@ -70,7 +71,7 @@ func (l *lookup) chunk(q *replica.RemoteRead) (_ *cache.Chunk, _ *manifest.Index
 			return nil, nil, 0, err
 		}
 		i := x.FindChunk(offset)
-		chunk, err := l.Cache.Chunk(l.source(s, x.Chunks[i]), l.w)
+		chunk, err := l.Cache.Chunk(source(l.p, s, x.Chunks[i]), l.w)
 		if err != nil {
 			return nil, nil, 0, err
 		}
@@ -96,27 +97,6 @@ func checkEpoch(epochAt func(offset int64) int32, offset int64, remote int32) er
 		return staleError{fmt.Errorf("offset %d has leader epoch %d in the object store, and %d on this replica", offset, remote, local)}
 	}
 	return nil
-}
-
-// readAhead starts to download up to window chunks, from the offset from up to upTo. The window doubles
-// with each chunk that a consumer reaches, so a consumer that reads little wastes little.
-func (l lookup) readAhead(from, upTo int64, window int) {
-	l.w = nil
-	for left := window; left > 0 && from < upTo; {
-		s, err := l.segment(from)
-		if err != nil {
-			return
-		}
-		x, err := l.index(s)
-		if err != nil {
-			left, from = left-1, s.End
-			continue
-		}
-		for i := x.FindChunk(from); i < len(x.Chunks) && left > 0 && from < upTo; i++ {
-			l.Cache.ReadAhead(l.source(s, x.Chunks[i]), window)
-			left, from = left-1, chunkEnd(x, i)
-		}
-	}
 }
 
 // overlapping returns the transactions that overlap the offsets from up to end (exclusive).

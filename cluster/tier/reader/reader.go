@@ -5,7 +5,8 @@
 //
 // A lookup goes as far as the cache allows and keeps no state. At the first miss it returns
 // replica.ErrRemotePending; the caller repeats it when its waiter is woken. A manifest that lacks an
-// offset, or names an object that does not exist, is read again.
+// offset, or names an object that does not exist, is read again. Only read-ahead remembers earlier
+// reads (read_ahead.go).
 //
 // A Reader is safe for concurrent use.
 package reader
@@ -29,10 +30,12 @@ type Manifests interface {
 	Refresh(p manifest.Partition, done func(*manifest.Manifest, error))
 }
 
-// Reader reads remote segments. Its fields are set once, before use.
+// Reader reads remote segments. Its exported fields are set once, before use.
 type Reader struct {
 	Manifests Manifests
 	Cache     *cache.Cache
+
+	sequences sequences
 }
 
 // Uploaded implements replica.Remote.
@@ -54,6 +57,8 @@ type lookup struct {
 	p manifest.Partition
 	m *manifest.Manifest // nil if none is known
 	w replica.RemoteWaiter
+	// ahead is true in read-ahead. Other lookups too may lack a waiter.
+	ahead bool
 }
 
 func (r *Reader) begin(id replica.RemoteID, w replica.RemoteWaiter) *lookup {
@@ -144,22 +149,26 @@ func (l *lookup) page(page manifest.Page) ([]manifest.Segment, error) {
 	})
 }
 
-// index returns the chunks and the aborted transactions of a segment.
+// index returns the chunks and the aborted transactions of a segment. An index that is read ahead is followed by
+// its first chunk, since the consumer may be waiting and make no further read.
 func (l *lookup) index(s manifest.Segment) (*manifest.Index, error) {
-	p := l.p
+	c, p, ahead := l.Cache, l.p, l.ahead
 	key := cache.Key{Object: p.IndexKey(s)}
-	return cache.Value(l.Cache, key, l.w, func(ctx context.Context, store objstore.Store) (*manifest.Index, int64, error) {
+	return cache.Value(c, key, l.w, func(ctx context.Context, store objstore.Store) (*manifest.Index, int64, error) {
 		x, err := manifest.LoadIndex(ctx, store, p, s)
 		if err != nil {
 			return nil, 0, err
+		}
+		if ahead {
+			c.ReadAhead(source(p, s, x.Chunks[0]))
 		}
 		x.Epochs, x.Producers = nil, nil
 		return x, valueBytes + int64(len(x.Chunks))*chunkBytes + int64(len(x.Aborted))*abortedBytes, nil
 	})
 }
 
-func (l *lookup) source(s manifest.Segment, c manifest.Chunk) cache.Source {
-	return cache.Source{Object: l.p.LogKey(s), Chunk: c}
+func source(p manifest.Partition, s manifest.Segment, c manifest.Chunk) cache.Source {
+	return cache.Source{Object: p.LogKey(s), Chunk: c}
 }
 
 // chunkEnd returns the offset after chunk i of an index.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,30 +22,37 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// The log of a fixture has batches of 2 records, chunks of 2 batches, segments of 3 chunks, and pages of
-// 2 segments.
+// A log has batches of 2 records and chunks of 2 batches. That of newFixture has segments of 3 chunks.
 const (
 	chunkRecords   = 4
 	segmentRecords = 3 * chunkRecords
 	logEnd         = 6 * segmentRecords
 )
 
+// layout describes the log of a fixture.
+type layout struct{ segments, pageSegments, segmentChunks, valueBytes int }
+
+func (l layout) end() int64 { return int64(l.segments * l.segmentChunks * chunkRecords) }
+
 var aborted = index.AbortedTxn{ProducerID: 7, FirstOffset: 10, LastOffset: 17}
 
 // fixture is a Reader in virtual time, with its waiter, executor and manifests.
 type fixture struct {
 	Reader
+	layout
 	t             *testing.T
 	clock         *clock.Manual
 	store         *objstoretest.Store
 	random        *rand.ChaCha8
 	known, stored *manifest.Manifest
-	timestamps    []int64 // by offset
+	timestamps    []int64       // by offset
+	delay         time.Duration // of all background work
 	woken         bool
 	refreshes     int
+	log           strings.Builder
 }
 
-func (f *fixture) Post(run func())                                { f.clock.AfterFunc(0, run) }
+func (f *fixture) Post(run func())                                { f.clock.AfterFunc(f.delay, run) }
 func (f *fixture) Wake()                                          { f.woken = true }
 func (f *fixture) Manifest(manifest.Partition) *manifest.Manifest { return f.known }
 
@@ -57,13 +65,18 @@ func (f *fixture) Refresh(_ manifest.Partition, done func(*manifest.Manifest, er
 }
 
 func newFixture(t *testing.T) *fixture {
+	return newFixtureOf(t, layout{segments: logEnd / segmentRecords, pageSegments: 2, segmentChunks: segmentRecords / chunkRecords})
+}
+
+// newFixtureOf has the default limits of a broker.
+func newFixtureOf(t *testing.T, l layout) *fixture {
 	f := &fixture{t: t, clock: clock.NewManual(time.Unix(1e9, 0)), store: objstoretest.New(nil), random: rand.NewChaCha8([32]byte{})}
-	f.Reader = Reader{Manifests: f, Cache: cache.New(cache.Config{
-		Store: f.store, FS: vfs.NewMem(), Dir: "/cache", Bytes: 1 << 20, ValueBytes: 1 << 20, Threads: 4, MaxQueued: 10,
-		Executor: func() serial.Executor { return f }, Clock: f.clock, Logger: slog.New(slog.DiscardHandler),
+	f.layout, f.Reader = l, Reader{Manifests: f, Cache: cache.New(cache.Config{
+		Store: f.store, FS: vfs.NewMem(), Dir: "/cache", Bytes: 4 << 30, ValueBytes: 32 << 20, Threads: 10, MaxQueued: 100,
+		Executor: func() serial.Executor { return f }, Clock: f.clock, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
 	})}
-	for i := range int64(logEnd) {
-		f.timestamps = append(f.timestamps, 1000-10*i+int64(f.random.Uint64()%200)) // mostly falling, so that the log start matters
+	for i := range f.end() {
+		f.timestamps = append(f.timestamps, 10*(f.end()-i)+int64(f.random.Uint64()%200)) // mostly falling, so that the log start matters
 	}
 	f.upload(0)
 	return f
@@ -77,14 +90,15 @@ func (f *fixture) upload(epoch int32) {
 			f.t.Fatal(err)
 		}
 	}
-	for base := int64(0); base < logEnd; base += segmentRecords {
+	records := int64(f.segmentChunks * chunkRecords)
+	for base := int64(0); base < f.end(); base += records {
 		name, _ := manifest.NewName(base, epoch, f.random)
-		if len(m.Tail) == 2 {
+		if len(m.Tail) == f.pageSegments {
 			page, b := manifest.EncodePage(name, m.Tail)
 			put(m.Partition.PageKey(page), b)
 			m.Pages, m.Tail = append(m.Pages, page), nil
 		}
-		x := manifest.Index{End: base + segmentRecords, LastEpoch: epoch}
+		x := manifest.Index{End: base + records, LastEpoch: epoch}
 		x.Aborted = overlapping([]index.AbortedTxn{aborted}, base, x.End)
 		var data []byte
 		for first := base; first < x.End; first += chunkRecords {
@@ -105,7 +119,7 @@ func (f *fixture) upload(epoch int32) {
 
 func (f *fixture) batch(base int64, epoch int32) recordbatch.Batch {
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{BaseOffset: base, PartitionLeaderEpoch: epoch})
-	b.Append(f.timestamps[base], nil, nil)
+	b.Append(f.timestamps[base], nil, make([]byte, f.valueBytes))
 	b.Append(f.timestamps[base+1], nil, nil)
 	batch, _ := b.Build()
 	return batch
@@ -162,23 +176,6 @@ func TestReadEveryOffset(t *testing.T) {
 	}
 }
 
-func TestReadAhead(t *testing.T) {
-	f := newFixture(t)
-	m := &f.Cache.Metrics
-	for offset := int64(0); offset < logEnd; offset += chunkRecords {
-		if _, _, err := f.read(offset, 1<<20, 0); err != nil {
-			t.Fatal(err)
-		}
-		f.clock.Advance(0)
-		if ahead := m.Downloads.Load() - offset/chunkRecords - 1; ahead > min(1+offset, int64(f.Cache.Threads())) {
-			t.Errorf("%d chunks were read ahead of offset %d", ahead, offset)
-		}
-	}
-	if m.Misses.Load() != 1 || m.Downloads.Load() != logEnd/chunkRecords {
-		t.Errorf("%d misses and %d downloads", m.Misses.Load(), m.Downloads.Load())
-	}
-}
-
 func TestTimestamps(t *testing.T) {
 	f := newFixture(t)
 	for from := range int64(logEnd - 3) {
@@ -216,6 +213,18 @@ func TestStaleManifestIsReadAgain(t *testing.T) {
 			}
 			return 0
 		},
+		"its segments were merged": func(f *fixture) int32 {
+			if _, _, err := f.read(chunkRecords, 1, 0); err != nil { // the page and the index stay in the cache
+				f.t.Fatal(err)
+			}
+			old := f.store.Keys("")
+			f.segments, f.segmentChunks = f.segments/2, 2*f.segmentChunks
+			f.upload(0)
+			for _, key := range old {
+				f.store.Remove(key)
+			}
+			return 0
+		},
 		"it ends too early": func(f *fixture) int32 {
 			f.known = &manifest.Manifest{Sequence: -1}
 			return 0
@@ -232,7 +241,24 @@ func TestStaleManifestIsReadAgain(t *testing.T) {
 			if data, _, err := f.read(0, 1, epoch); err != nil || !bytes.Equal(data, f.batch(0, epoch)) {
 				t.Errorf("%x, %v", data, err)
 			}
+			if f.clock.Advance(0); f.Cache.Metrics.Damaged.Load() > 0 {
+				t.Error("an object that the current manifest does not name counts as damaged")
+			}
 		})
+	}
+}
+
+func TestMissingObjectIsReported(t *testing.T) {
+	f := newFixture(t)
+	f.known = f.stored
+	last, _ := f.known.Last()
+	key := f.known.Partition.LogKey(last)
+	f.store.Remove(key)
+	if _, _, err := f.read(last.Base, 1, 0); !errors.Is(err, objstore.ErrNotFound) || !strings.Contains(err.Error(), key) {
+		t.Errorf("the read: %v", err)
+	}
+	if n := f.Cache.Metrics.Damaged.Load(); n != 1 || !strings.Contains(f.log.String(), key) {
+		t.Errorf("%d damaged objects, and the log: %s", n, &f.log)
 	}
 }
 

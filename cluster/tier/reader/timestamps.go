@@ -83,7 +83,7 @@ func (l *lookup) searchSegments(segments []manifest.Segment, wanted func(span) b
 			if !wanted(span{c.Base, chunkEnd(x, i), c.MaxTimestamp}) {
 				continue
 			}
-			chunk, err := l.Cache.Chunk(l.source(s, c), l.w)
+			chunk, err := l.Cache.Chunk(source(l.p, s, c), l.w)
 			if err != nil {
 				return err
 			}
