@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"math"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -74,6 +75,7 @@ func (n *Node) registered() bool {
 
 // openReader creates the reader of remote records, if there is a bucket. composeTiering completes it.
 func (n *Node) openReader() replica.Remote {
+	n.clearUnusedCaches()
 	if n.bucket == nil {
 		return nil
 	}
@@ -81,11 +83,41 @@ func (n *Node) openReader() replica.Remote {
 	n.reader = &reader.Reader{Cache: cache.New(cache.Config{
 		Store: n.bucket, FS: n.cfg.fs(), Dir: n.cacheDir(), Bytes: r.CacheBytes, ValueBytes: r.IndexCacheBytes,
 		Reserve: func(total int64) int64 { return 2 * logs.Reserve(total) }, // the cache shrinks before appends are rejected
-		Threads: r.ReaderThreads, MaxQueued: r.MaxPendingReads, Warm: n.env.Warm,
+		Threads: r.ReaderThreads, MaxQueued: r.MaxPendingReads, Warm: n.env.Warm, LogStart: n.remoteLogStart,
 		Executor: n.env.Executor, Clock: n.env.Clock, Logger: n.logger,
 	})}
 	n.reader.Cache.SetRate(r.FetchRate)
 	return n.reader
+}
+
+// remoteLogStart implements cache.Config.LogStart.
+func (n *Node) remoteLogStart(id manifest.Partition) int64 {
+	if t, err := n.replicas.TopicByID(id.TopicID); err == nil {
+		if p, err := t.Partition(id.Index); err == nil && p.Log().Config().Tiered && p.Log().Err() == nil {
+			return p.Log().LogStartOffset()
+		}
+	}
+	return math.MaxInt64
+}
+
+// clearUnusedCaches deletes the remote records that an earlier process has cached where this one has no cache: the
+// broker no longer has a store, or cacheDir has chosen another log directory.
+func (n *Node) clearUnusedCaches() {
+	current := n.cacheDir()
+	var unused []string
+	if n.bucket == nil {
+		unused = append(unused, current)
+	}
+	for _, d := range n.logs.PartitionDirs() {
+		if dir := filepath.Join(d.Path, filepath.Base(current)); d.Err == nil && dir != filepath.Clean(current) {
+			unused = append(unused, dir)
+		}
+	}
+	for _, dir := range unused {
+		if err := cache.Clear(n.cfg.fs(), dir); err != nil {
+			n.logger.Warn("cannot delete an unused cache of remote records", "dir", dir, "err", err)
+		}
+	}
 }
 
 // remoteStates returns what followers use to skip remote records, if there is a bucket.

@@ -26,7 +26,7 @@ var (
 	ErrDisk = errors.New("the cache of remote data is unusable")
 )
 
-// Config configures a Cache. Only Reserve and Warm are optional.
+// Config configures a Cache. Only Reserve, LogStart and Warm are optional.
 type Config struct {
 	// Store must give each call a deadline.
 	Store objstore.Store
@@ -36,6 +36,9 @@ type Config struct {
 	Bytes, ValueBytes int64
 	// Reserve returns the bytes that the cache leaves free on a file system of the given size.
 	Reserve func(total int64) int64
+	// LogStart returns the log start offset of a partition, or math.MaxInt64 if this broker no longer serves
+	// its remote records. It may block.
+	LogStart func(manifest.Partition) int64
 	// Threads is the number of loads that run at once. MaxQueued limits the loads that readers wait for
 	// and, separately, those that read ahead.
 	Threads, MaxQueued int
@@ -72,18 +75,19 @@ type Cache struct {
 	cancel   context.CancelFunc
 	dir      directory
 	wakes    serial.Executor
-	chores   serial.Executor // closes files and runs checkSpace
+	chores   serial.Executor // closes files, and runs checkSpace and expire
 	quota    throttle.Throttle
 	failures loglimit.Limiter[string] // by object
 
-	mu      sync.Mutex
-	entries map[Key]*entry
-	files   list.List // the ready entries that have a chunk, least recently used first
-	values  list.List // the same for those that have a value
-	opened  list.List // the same for the chunks whose file is open
-	serial  int64     // numbers the files
-	pool    pool
-	watched bool // a checkSpace is due
+	mu       sync.Mutex
+	entries  map[Key]*entry
+	files    list.List // the ready entries that have a chunk, least recently used first
+	values   list.List // the same for those that have a value
+	opened   list.List // the same for the chunks whose file is open
+	serial   int64     // numbers the files
+	pool     pool
+	watched  bool // a checkSpace is due
+	expiring bool // an expire is due
 }
 
 type state int8
@@ -115,8 +119,8 @@ type entry struct {
 	bytes int64 // charged to the limit
 }
 
-// New returns an empty cache. It empties the directory in the background; if that fails, each download
-// tries again. The first download creates a missing directory.
+// New returns an empty cache. It empties the directory in the background; if that fails, it
+// tries again later. The first download creates a missing directory.
 func New(cfg Config) *Cache {
 	c := &Cache{cfg: cfg, dir: directory{fs: cfg.FS, path: cfg.Dir}, wakes: cfg.Executor(), entries: map[Key]*entry{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -124,11 +128,8 @@ func New(cfg Config) *Cache {
 	c.quota.SetRate(math.MaxInt64)
 	c.SetLimits(cfg.Threads, cfg.ValueBytes)
 	c.pool.free[0].Post(func() {
-		if _, err := cfg.FS.Stat(cfg.Dir); vfs.IsNotExist(err) {
-			return
-		}
-		if err := c.dir.sweep(); err != nil {
-			c.report(cfg.Dir, c.diskError(err))
+		if _, err := cfg.FS.Stat(cfg.Dir); !vfs.IsNotExist(err) {
+			c.sweep()
 		}
 	})
 	return c

@@ -76,7 +76,7 @@ func (f *fixture) put(name string, data []byte) Source {
 	if _, err := f.store.Put(f.t.Context(), name, bytes.NewReader(data), int64(len(data)), objstore.Condition{}); err != nil {
 		f.t.Fatal(err)
 	}
-	return Source{name, manifest.Chunk{Size: int32(len(data)), CRC: manifest.UpdateCRC(0, data)}}
+	return Source{Object: name, Chunk: manifest.Chunk{Size: int32(len(data)), CRC: manifest.UpdateCRC(0, data)}}
 }
 
 // small stores a chunk of one batch.

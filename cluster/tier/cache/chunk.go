@@ -13,6 +13,7 @@ import (
 type Source struct {
 	Object string
 	manifest.Chunk
+	Partition manifest.Partition
 }
 
 // Chunk is a verified local copy of a Source.

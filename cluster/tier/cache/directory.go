@@ -32,6 +32,18 @@ type directory struct {
 	revoked   []string // files to empty, because deleting an open file frees no space
 }
 
+// Clear deletes the files that an earlier process has cached in a directory, if that exists. It blocks on the disk.
+//
+// Errors: vfs.ErrLocked if a Cache uses the directory, and those of the file system.
+func Clear(fsys vfs.FS, dir string) error {
+	if _, err := fsys.Stat(dir); vfs.IsNotExist(err) {
+		return nil
+	}
+	d := directory{fs: fsys, path: dir}
+	defer d.close()
+	return d.sweep()
+}
+
 // discard marks a file for deletion. It does no I/O.
 func (d *directory) discard(names ...string) {
 	d.mu.Lock()

@@ -1,6 +1,6 @@
 // Package cache keeps what readers of remote segments need on this broker: chunks of records in local
-// files, and pages and indexes in memory. Both are bounded in bytes. It does not know partitions or
-// which object holds an offset.
+// files, and pages and indexes in memory. Both are bounded in bytes. It does not know which object
+// holds an offset.
 //
 // No lookup waits. On a miss it queues a load, returns ErrPending, and wakes the caller's Waiter when
 // it is worth asking again. All readers of an object share one load, which outlives their requests.
@@ -16,7 +16,8 @@
 // A download reserves its bytes first, and its file counts until it is deleted, so the directory never
 // exceeds Config.Bytes. A file is served only after its checksum has matched, and is not evicted
 // while a range pins it, unless that has lasted for stallTime and a reader has no other room. Nothing is
-// synced, and a new Cache deletes the files of the previous one.
+// synced, and a new Cache deletes the files of the previous one. Records that their log no longer has
+// are deleted also when there is room (expiry.go).
 //
 // # Concurrency
 //

@@ -60,9 +60,7 @@ func (c *Cache) evictUntil(enough func() bool, may func(*Chunk) bool) {
 	for at := c.files.Front(); at != nil && !enough(); at = next {
 		next = at.Next()
 		if e := at.Value.(*entry); e.chunk.pins == 0 && may(e.chunk) {
-			c.Metrics.Evictions.Add(1)
-			c.unlist(e)
-			c.release(e)
+			c.evict(e)
 		}
 	}
 }
@@ -74,14 +72,26 @@ func (c *Cache) revokeUntil(enough func() bool, now time.Time) {
 	var next *list.Element
 	for at := c.files.Front(); at != nil && !enough(); at = next {
 		next = at.Next()
-		if e := at.Value.(*entry); e.chunk.pins > 0 && now.Sub(e.chunk.askedAt) >= stallTime {
-			c.Metrics.Evictions.Add(1)
-			c.unlist(e)
-			c.dir.revoke(e.chunk.name)
-			c.Metrics.FileBytes.Add(-e.bytes)
-			e.bytes = 0
+		if e := at.Value.(*entry); e.chunk.pins > 0 && e.chunk.unasked(now) {
+			c.evict(e)
 		}
 	}
+}
+
+// unasked reports whether the chunk has had no lookup for stallTime. mu is held.
+func (k *Chunk) unasked(now time.Time) bool { return now.Sub(k.askedAt) >= stallTime }
+
+// evict gives up a ready chunk. A pinned file is emptied, and deleted when its last pin is released. mu is held.
+func (c *Cache) evict(e *entry) {
+	c.Metrics.Evictions.Add(1)
+	c.unlist(e)
+	if e.chunk.pins == 0 {
+		c.release(e)
+		return
+	}
+	c.dir.revoke(e.chunk.name)
+	c.Metrics.FileBytes.Add(-e.bytes)
+	e.bytes = 0
 }
 
 // shrink evicts half of the files, because something else needs their disk.
@@ -104,9 +114,7 @@ func (c *Cache) watchSpace() {
 func (c *Cache) checkSpace() {
 	if c.ctx.Err() == nil && c.checkReserve(0) != nil {
 		c.shrink()
-		if err := c.dir.sweep(); err != nil {
-			c.report(c.cfg.Dir, c.diskError(err))
-		}
+		c.sweep()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,6 +130,7 @@ func (c *Cache) addFile(e *entry) {
 		e.chunk.heldUntil = now.Add(holdTime)
 	}
 	c.watchSpace()
+	c.watchExpiry()
 }
 
 // unlist hides a ready chunk from lookups. mu is held.
@@ -135,6 +144,7 @@ func (c *Cache) unlist(e *entry) {
 func (c *Cache) release(e *entry) {
 	c.closeFile(e.chunk)
 	c.dir.discard(e.chunk.name)
+	c.watchExpiry()
 	c.Metrics.FileBytes.Add(-e.bytes)
 }
 

@@ -168,7 +168,7 @@ func (l *lookup) index(s manifest.Segment) (*manifest.Index, error) {
 }
 
 func source(p manifest.Partition, s manifest.Segment, c manifest.Chunk) cache.Source {
-	return cache.Source{Object: p.LogKey(s), Chunk: c}
+	return cache.Source{Object: p.LogKey(s), Chunk: c, Partition: p}
 }
 
 // chunkEnd returns the offset after chunk i of an index.
