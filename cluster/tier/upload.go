@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
 	"kserver/engine/objstore"
+	"kserver/engine/producer"
 	"kserver/internal/planted"
 	"kserver/internal/throttle"
 	"kserver/protocol/operations"
@@ -194,6 +195,12 @@ func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment
 		return manifest.Segment{}, err
 	}
 	x.Chunks = records.chunks
+	// A snapshot inside a segment is replayed from the segment's start, and so has producers that have expired since.
+	if known := l.log.Producers(); l.hasRole() { // otherwise the log may have been truncated or closed
+		if x.Producers, err = producer.PruneSnapshot(x.Producers, known); err != nil {
+			return manifest.Segment{}, err
+		}
+	}
 	name, err := manifest.NewName(from, l.epoch, l.m.cfg.Random)
 	if err != nil {
 		return manifest.Segment{}, err

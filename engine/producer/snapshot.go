@@ -113,6 +113,25 @@ func JoinSnapshot(plain, older []byte) []byte {
 	return setChecksum(slices.Concat(plain, older))
 }
 
+// PruneSnapshot returns a snapshot without the producers that are not in known and have no open transaction. It returns
+// ErrCorrupt if the snapshot is damaged.
+func PruneSnapshot(snapshot []byte, known []Info) ([]byte, error) {
+	p := NewState(math.MaxInt32)
+	if err := p.Restore(snapshot, 0); err != nil {
+		return nil, err
+	}
+	keep := make(map[int64]bool, len(known))
+	for _, info := range known {
+		keep[info.ProducerID] = true
+	}
+	for id, e := range p.entries.all() {
+		if !keep[id] && e.txnFirstOffset < 0 {
+			p.entries.remove(id)
+		}
+	}
+	return p.EncodeSnapshot(), nil
+}
+
 // ReadSnapshot replaces the state with the snapshot at path, which covers the offsets below end. It
 // returns ErrCorrupt if the file is damaged.
 func (p *State) ReadSnapshot(fsys vfs.FS, path string, end int64) error {

@@ -23,7 +23,9 @@ type Index struct {
 	Chunks []Chunk
 	// Aborted lists every aborted transaction that overlaps the segment.
 	Aborted []index.AbortedTxn
-	// Epochs, from the log start on, and Producers, a producer snapshot, are the state of the log at End.
+	// Epochs, from the log start on, and Producers, a producer snapshot, are the state of the log at End. Each index
+	// has all of that state: an unclean election, a rebuild or a restore can make any segment the last, and earlier
+	// releases would take a missing snapshot for one without producers.
 	Epochs    []engine.EpochEntry
 	Producers []byte
 }
