@@ -22,7 +22,7 @@ declare -A step_packages=(
 # A change to one of these files adds every step.
 common_paths='^(go\.(mod|sum)|\.ci/(run|steps\.sh|affected\.sh))$'
 # The interop tests share their helpers and clients.
-interop_paths='^interop/(broker/|java/|node/|python/|tools/|wire/|go\.|[^/]*\.(go|sh)$)'
+interop_paths='^(release/releases\.txt|interop/(broker/|java/|node/|python/|tools/|wire/|go\.|[^/]*\.(go|sh)$))'
 
 # step_paths has a regular expression for the changed files that add the step. Most of these steps run the whole program, so its
 # imports would select them for any change. Each line of an expression is one alternative.

@@ -497,7 +497,8 @@ step_differential-rest() {
 
 # The chart and the image in real pods, under load: restarts, resizing, lost volumes and the upgrade from the last release.
 step_pods() {
-	local lack last=84de94ea
+	local lack last
+	read -r last _ < <(tail -n 1 release/releases.txt)
 	lack=$(.ci/pods.sh check) || { echo "skipped: $lack"; return 0; }
 	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
 	need_binary

@@ -18,7 +18,7 @@ import (
 func TestUpgradeOfALink(t *testing.T) {
 	const running, idle, written = "running", "promoted-idle", "promoted-written"
 	topics := []string{running, idle, written}
-	source, old := startSite(t, 1), buildRelease(t, "84de94ea")
+	source, old := startSite(t, 1), buildRelease(t, releasesFrom(t, firstWithLinks)[0].commit)
 	target := startSite(t, 1, func(spec *broker.Spec) { spec.Binary = old })
 	id, _ := newProducerID(t, newConnAt(t, target.addr))
 	newProducerID(t, newConnAt(t, source.addr)) // the first id of both clusters
@@ -65,7 +65,7 @@ func TestUpgradeOfALink(t *testing.T) {
 // TestUpgradeOfALinkWithAFailover: the mirror's leader is upgraded, and a follower of 0.6.0 then takes over from it.
 func TestUpgradeOfALinkWithAFailover(t *testing.T) {
 	const topic = "orders"
-	source, old := startSite(t, 1), buildRelease(t, "84de94ea")
+	source, old := startSite(t, 1), buildRelease(t, releasesFrom(t, firstWithLinks)[0].commit)
 	target := startSite(t, 3, func(spec *broker.Spec) { spec.Binary = old })
 	id, _ := newProducerID(t, newConnAt(t, target.brokers[0].Addr()))
 	batch := wire.NewBatch(time.Now().UnixMilli(), []byte("value")).WithProducer(id, 0, 0)

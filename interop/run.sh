@@ -32,9 +32,11 @@ first_migration='^TestMigration$/^4.4-dynamic$'
 links='^TestLink'
 other_links='^TestLink$/^(2.8|kserver)$'
 # The upgrades that every change must pass.
-last_upgrade='^TestUpgrade$/^84de94ea$|^TestUpgradeOfALink'
-# The upgrades of a bucket from earlier releases.
-earlier_buckets='^TestTieredUpgrade$/^593aa49$'
+read -r last_release _ < <(tail -n 1 "$here/../release/releases.txt")
+last_upgrade="^TestUpgrade\$/^$last_release\$|^TestUpgradeOfALink"
+# The upgrades of a bucket from the releases before the last one.
+earlier_releases=$(awk '!/^#/ { print $1 }' "$here/../release/releases.txt" | sed '$d' | paste -s -d '|')
+earlier_buckets="^TestTieredUpgrade\$/^($earlier_releases)\$"
 # The tests that need MinIO.
 tiered='^TestTiered'
 backends=io_uring,epoll

@@ -29,16 +29,24 @@ func TestTieredUpgrade(t *testing.T) {
 		t.Skip("the broker under test is not a kserver that was started here")
 	}
 	t.Parallel()
-	for _, release := range []string{"593aa49", "b2767185"} { // those with a bucket, but without recovery points
-		t.Run(release, func(t *testing.T) {
-			old := buildRelease(t, release)
-			t.Run("unchanged", func(t *testing.T) {
-				b := newEarlierBucket(t, old)
-				b.awaitOffsetsSnapshot()
-				if release != "593aa49" { // which has no checkpoints
+	for _, release := range releasesFrom(t, firstWithBucket) {
+		t.Run(release.commit, func(t *testing.T) {
+			old := buildRelease(t, release.commit)
+			hasCheckpoints, hasPoints := release.atLeast(t, firstWithCheckpoints), release.atLeast(t, firstWithPoints)
+			awaitBackup := func(b *earlierBucket) {
+				if hasPoints {
+					awaitRecoveryPoint(b.t, b.run)
+					return
+				}
+				b.awaitOffsetsSnapshot() // a checkpoint only names the snapshots that the bucket has
+				if hasCheckpoints {
 					b.awaitCheckpoint(old)
 				}
-				b.loseAndRestore(false)
+			}
+			t.Run("unchanged", func(t *testing.T) {
+				b := newEarlierBucket(t, old)
+				awaitBackup(b)
+				b.loseAndRestore(hasPoints)
 			})
 			t.Run("extended", func(t *testing.T) {
 				b := newEarlierBucket(t, old)
@@ -47,18 +55,19 @@ func TestTieredUpgrade(t *testing.T) {
 				awaitRecoveryPoint(t, b.run)
 				b.loseAndRestore(true)
 			})
-			if release == "593aa49" {
+			if !hasCheckpoints {
 				return
 			}
 			t.Run("rolled back", func(t *testing.T) {
 				b := newEarlierBucket(t, suite.spec.Binary)
 				awaitRecoveryPoint(t, b.run)
-				b.run("", "cluster features --downgrade kserver.version=2") // as docs/upgrade.md says
+				if !release.atLeast(t, firstWithLinks) {
+					b.run("", "cluster features --downgrade kserver.version=2") // as docs/upgrade.md says
+				}
 				b.switchTo(old)
 				b.commit("late")
-				b.awaitOffsetsSnapshot() // a checkpoint only names the snapshots that the bucket has
-				b.awaitCheckpoint(old)
-				b.loseAndRestore(false)
+				awaitBackup(b)
+				b.loseAndRestore(hasPoints)
 			})
 		})
 	}
@@ -165,7 +174,7 @@ func (b *earlierBucket) commit(group string) {
 	}
 }
 
-// awaitOffsetsSnapshot waits until the bucket has the committed offsets, which no command of 593aa49 shows. The snapshot
+// awaitOffsetsSnapshot waits until the bucket has the committed offsets, which no command of 0.3.0 shows. The snapshot
 // with the first probe is complete when the next one has begun.
 func (b *earlierBucket) awaitOffsetsSnapshot() {
 	for _, group := range []string{"first-probe", "second-probe"} {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -18,9 +17,6 @@ import (
 	"kserver/interop/broker"
 )
 
-// releases are the commits from which a cluster must upgrade node by node. run.sh names the last one too.
-var releases = []string{"41a1711", "593aa49", "b2767185", "15ac7c5a", "84de94ea"}
-
 // TestUpgrade replaces the nodes of a release one by one under the load of TestRollingRestart, after a
 // controlled shutdown and after a crash. Meanwhile a producer commits and aborts transactions over all
 // partitions of another topic.
@@ -29,9 +25,9 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("the broker under test is not a kserver that was started here")
 	}
 	t.Parallel()
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) {
-			old := buildRelease(t, release)
+	for _, release := range releasesFrom(t, firstWithUpgrades) {
+		t.Run(release.commit, func(t *testing.T) {
+			old := buildRelease(t, release.commit)
 			t.Run("stop", func(t *testing.T) { upgrade(t, old, (*broker.Broker).Terminate) })
 			t.Run("kill", func(t *testing.T) {
 				upgrade(t, old, func(b *broker.Broker) error { fillJournal(t, b); return b.Kill() })
@@ -85,23 +81,6 @@ func fillJournal(t *testing.T, b *broker.Broker) {
 		t.Fatal(err)
 	}
 	eventually(t, "the deletion on the node", exists(topic+"-0.*-delete"))
-}
-
-// buildRelease builds the kserver of a commit in this repository's history.
-func buildRelease(t *testing.T, commit string) string {
-	t.Helper()
-	dir := t.TempDir()
-	archive := filepath.Join(dir, "source.tar")
-	for _, argv := range [][]string{{"git", "-C", "..", "archive", "-o", archive, commit}, {"tar", "-C", dir, "-xf", archive}} {
-		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("the source of %s (a shallow clone does not have it): %v: %s", commit, err, out)
-		}
-	}
-	binary, err := buildKserver(dir, dir, "GOFLAGS=-trimpath", "CGO_ENABLED=0") // shares compiled packages with the shipped program
-	if err != nil {
-		t.Fatal(err)
-	}
-	return binary
 }
 
 // transactor writes numbered transactions, each with one record in every partition, and aborts every third.
