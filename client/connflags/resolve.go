@@ -2,6 +2,7 @@ package connflags
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -30,25 +31,44 @@ func (c *Flags) Resolve() (err error) {
 		return client.Usagef("--command-config: %w", err)
 	}
 	named := addresses(strings.Split(c.loaded.Bootstrap, ","))
-	if len(named) == 0 && c.loaded.AddressKey != "" {
-		c.doubtDefault(c.file + " has " + c.loaded.AddressKey + ", but no address in bootstrap.servers")
-	}
-	if c.bootstrapGiven() || len(named) == 0 {
+	if c.bootstrapGiven() {
 		return nil
 	}
-	shared := false
+	if len(named) == 0 {
+		c.checkAddressKeys()
+		return nil
+	}
 	for _, address := range named {
 		if _, err := client.ParseAddress(address); err != nil {
 			return client.Usagef("%s: bootstrap.servers %w", c.file, err)
 		}
-		shared = shared || slices.ContainsFunc(addresses(c.Bootstrap), func(other string) bool { return fold(other) == fold(address) })
 	}
+	shared := c.usesAny(named)
 	if c.envBootstrap && !shared {
 		c.conflict = client.Usagef("%s names %s, but %s names %s: unset the variable, or give both -b and --command-config",
 			c.file, strings.Join(named, ", "), EnvBootstrap, c.Where())
 	}
 	c.Bootstrap, c.fileAlone = named, c.given("command-config") && (!c.envBootstrap || !shared)
 	return nil
+}
+
+// checkAddressKeys notes a conflict if a file without bootstrap.servers seems to name its cluster with another key,
+// unless the environment names the same cluster.
+func (c *Flags) checkAddressKeys() {
+	for _, key := range slices.Sorted(maps.Keys(c.loaded.AddressKeys)) {
+		why := c.file + " has " + key + ", but no address in bootstrap.servers"
+		c.doubtDefault(why)
+		if meant := addresses(strings.Split(c.loaded.AddressKeys[key], ",")); c.envBootstrap && len(meant) > 0 && !c.usesAny(meant) {
+			c.conflict = client.Usagef("%s, and %s names other brokers (%s): name the cluster with -b", why, EnvBootstrap, c.Where())
+		}
+	}
+}
+
+// usesAny reports whether one of the addresses is a bootstrap server.
+func (c *Flags) usesAny(list []string) bool {
+	return slices.ContainsFunc(list, func(address string) bool {
+		return slices.ContainsFunc(addresses(c.Bootstrap), func(other string) bool { return fold(other) == fold(address) })
+	})
 }
 
 // doubtDefault notes why the user may not have meant the default cluster, unless another one is named.

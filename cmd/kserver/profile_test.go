@@ -79,3 +79,16 @@ func TestCommandConfigNamesTheCluster(t *testing.T) {
 	u.environ = []string{cli.EnvBootstrap + "=" + strings.Replace(staging, "127.0.0.1", "PLAINTEXT://localhost", 1)}
 	u.contains(exitOK, "topic delete orders"+with, "deleted")
 }
+
+func TestFileThatNamesItsClusterWithAnotherKey(t *testing.T) {
+	t.Parallel()
+	prod := startBroker(t)
+	u := user{t, []string{cli.EnvBootstrap + "=" + prod}}
+	u.run(exitOK, words("topic create a b c")...)
+	other := " --command-config " + u.file("spring.kafka.bootstrap-servers="+testport.Address(t))
+	u.contains(exitUsage, "topic delete a"+other, "spring.kafka.bootstrap-servers", cli.EnvBootstrap)
+	u.contains(exitOK, "topic list"+other, "warning")
+	u.contains(exitOK, "topic delete a -b "+prod+other, "deleted")
+	u.contains(exitOK, "topic delete b --command-config "+u.file("spring.kafka.bootstrap-servers="+prod), "deleted")
+	u.contains(exitOK, "topic delete c --command-config "+u.file("metadata.recovery.rebootstrap.trigger.ms=1000"), "deleted")
+}

@@ -25,8 +25,8 @@ import (
 type Connection struct {
 	// Bootstrap is the value of bootstrap.servers, if any.
 	Bootstrap string
-	// AddressKey is a key of the file that seems meant to name the cluster, such as bootstrap.controllers, or "".
-	AddressKey string
+	// AddressKeys holds the settings that seem meant to name the cluster, such as bootstrap.controllers.
+	AddressKeys map[string]string
 	// Login is the client side of SASL, or nil without SASL.
 	Login sasl.Client
 	// Notices name the JAAS options and librdkafka's keys that have no effect.
@@ -49,9 +49,10 @@ func Load(path string, environ []string) (*Connection, error) {
 	c, err := s.connection()
 	if err == nil {
 		c.Bootstrap = s.text("bootstrap.servers", s.text("metadata.broker.list", ""))
-		for key := range s.entries {
-			if strings.Contains(strings.ToLower(key), "bootstrap") {
-				c.AddressKey = max(c.AddressKey, key)
+		c.AddressKeys = map[string]string{}
+		for key, e := range s.entries {
+			if name := strings.ToLower(key); strings.Contains(name, "bootstrap") && !strings.HasSuffix(name, ".ms") {
+				c.AddressKeys[key] = e.Value
 			}
 		}
 		c.Notices, c.Others = append(c.Notices, s.untranslated()...), s.others()
