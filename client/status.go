@@ -64,6 +64,18 @@ func BrokerStatus(ctx context.Context, cl *kgo.Client, m kadm.Metadata) (*operat
 	return r.status(), ctx.Err()
 }
 
+// RisksTogether returns what stopping several nodes of s at the same time risks, beyond the StopRisks of each, and what it could not check.
+func RisksTogether(ctx context.Context, cl *kgo.Client, s *operations.Status, ids []int32) (risks, unchecked []string, _ error) {
+	m, err := kadm.NewClient(cl).Metadata(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	r := &reduced{cl: cl, topics: m.Topics, minISR: map[string]int{}}
+	r.readMoves(ctx)
+	r.readMinISR(ctx)
+	return health.RisksTogether(s, r.partitions, ids), r.unchecked, ctx.Err()
+}
+
 // reduced collects the input of health.Evaluate through Kafka's own APIs.
 type reduced struct {
 	health.Cluster
@@ -165,7 +177,7 @@ func probeBrokers(ctx context.Context, cl *kgo.Client, nodes []operations.Node, 
 	probes.Wait()
 }
 
-// readMinISR reads min.insync.replicas of all topics. See status for the topics whose value stays unknown.
+// readMinISR reads min.insync.replicas of all topics. See partitions for the topics whose value stays unknown.
 func (r *reduced) readMinISR(ctx context.Context) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for name := range r.topics {
@@ -190,24 +202,26 @@ func (r *reduced) readMinISR(ctx context.Context) {
 	}
 }
 
-func (r *reduced) status() *operations.Status {
-	r.Partitions = func(yield func(health.Partition) bool) {
-		for _, t := range r.topics.Sorted() {
-			for _, p := range t.Partitions.Sorted() {
-				move := r.moves[t.Topic][p.Partition]
-				minISR, known := r.minISR[t.Topic]
-				if !known { // the strictest value with which one node can still be stopped
-					minISR = len(p.Replicas) - len(move.AddingReplicas) - 1
-				}
-				if !yield(health.Partition{
-					Partition: operations.Partition{Topic: t.Topic, Index: p.Partition}, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
-					Adding: len(move.AddingReplicas), Removing: len(move.RemovingReplicas), MinISR: minISR,
-				}) {
-					return
-				}
+func (r *reduced) partitions(yield func(health.Partition) bool) {
+	for _, t := range r.topics.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			move := r.moves[t.Topic][p.Partition]
+			minISR, known := r.minISR[t.Topic]
+			if !known { // the strictest value with which one node can still be stopped
+				minISR = len(p.Replicas) - len(move.AddingReplicas) - 1
+			}
+			if !yield(health.Partition{
+				Partition: operations.Partition{Topic: t.Topic, Index: p.Partition}, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
+				Adding: len(move.AddingReplicas), Removing: len(move.RemovingReplicas), MinISR: minISR,
+			}) {
+				return
 			}
 		}
 	}
+}
+
+func (r *reduced) status() *operations.Status {
+	r.Partitions = r.partitions
 	s := health.Evaluate(&r.Cluster)
 	s.Reduced, s.Health.Unchecked = true, append(s.Health.Unchecked, r.unchecked...)
 	return &s

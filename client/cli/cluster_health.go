@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -28,24 +29,32 @@ clients, a somewhat slow broker and uneven load are warnings, which do not chang
 
 With --node, check whether that node may be stopped now. It may not if a partition would go offline or below
 min.insync.replicas, or if the quorum would lose its majority. An outage that waiting cannot avoid, such as
-that of a partition with a single replica, is only a warning.
+that of a partition with a single replica, is only a warning. With several nodes, check whether they may be
+stopped at the same time.
 
 With --wait, repeat the check until it passes, also while no broker responds. The wait has no limit unless
 you give --timeout.`,
 		Example: "  kserver cluster health\n  kserver cluster health --node 2\n  kserver cluster health --wait --timeout 10m",
 		Args:    exactly(),
 	}
-	node := cmd.Flags().String("node", "", "check whether the node with this `ID` may be stopped now")
+	nodes := cmd.Flags().StringArray("node", nil, "check whether the node with this `ID` may be stopped now; may be repeated, or a list")
 	wait := cmd.Flags().Bool("wait", false, "wait until the check passes")
 	cmd.RunE = c.run(func(s *session, _ []string) error {
 		check := healthCheck{session: s, node: wholeCluster}
 		if err := s.out.checkOutput(); err != nil {
 			return err
 		}
-		if cmd.Flags().Changed("node") {
-			if err := nodeArgument(&check.node)([]string{*node}); err != nil {
-				return err
+		var stopped []int32
+		for _, list := range *nodes {
+			for text := range strings.SplitSeq(list, ",") {
+				if err := nodeArgument(&check.node)([]string{text}); err != nil {
+					return err
+				}
+				stopped = append(stopped, check.node)
 			}
+		}
+		if stopped = slices.Compact(slices.Sorted(slices.Values(stopped))); len(stopped) > 1 {
+			return checkTogether(s, stopped, *wait)
 		}
 		status, err := ask(s, *wait, check.once, check.objections)
 		if err != nil {
@@ -89,13 +98,18 @@ func (h healthCheck) once(ctx context.Context) (*operations.Status, error) {
 	}
 	s, err := health.Confirm(ctx, func(ctx context.Context) (*operations.Status, error) { return client.Status(ctx, h.cluster.cl) },
 		func(s *operations.Status) bool { return len(h.objections(s)) == 0 })
-	switch {
-	case err != nil || h.node == wholeCluster || s.Node(h.node) != nil:
+	if err != nil || h.node == wholeCluster || s.Node(h.node) != nil {
 		return s, err
-	case s.Controller == operations.NoController: // a broker does not know all controllers
-		return nil, client.Failf(client.ExitUnreachable, "the state of node %d is unknown: the active controller did not report it", h.node)
 	}
-	return nil, client.Failf(client.ExitNotFound, "the cluster has no node %d", h.node)
+	return nil, missingNode(s, h.node)
+}
+
+// missingNode returns the error for a node that a status lacks.
+func missingNode(s *operations.Status, id int32) error {
+	if s.Controller == operations.NoController { // a broker does not know all controllers
+		return client.Failf(client.ExitUnreachable, "the state of node %d is unknown: the active controller did not report it", id)
+	}
+	return client.Failf(client.ExitNotFound, "the cluster has no node %d", id)
 }
 
 func showSafeToStop(out *output, status *operations.Status, id int32) error {

@@ -46,11 +46,21 @@ func main() {
 	// A second Ctrl-C ends the process at once. Not in the first second: wrappers such as timeout(1) signal the
 	// process and its group.
 	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
-	err := newRootCommand().ExecuteContext(ctx)
+	err := run(ctx, newRootCommand(), os.Args[1:])
 	if output, ok := errors.AsType[*os.PathError](err); err != nil && (!ok || output.Err != syscall.EPIPE) {
 		fmt.Fprintln(os.Stderr, "kbench:", err)
 	}
 	os.Exit(exitCode(err))
+}
+
+// run executes a command line. A repeated flag is only a warning, because a comparison appends a system's flags to a scenario's.
+func run(ctx context.Context, root *cobra.Command, args []string) error {
+	_, repeats := usage.Repeats(root, args)
+	for _, r := range repeats {
+		fmt.Fprintf(root.ErrOrStderr(), "kbench: warning: %s; the last value applies\n", r)
+	}
+	root.SetArgs(args)
+	return root.ExecuteContext(ctx)
 }
 
 func exitCode(err error) int {

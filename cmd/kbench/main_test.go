@@ -21,9 +21,17 @@ func execute(t *testing.T, args ...string) (string, error) {
 	var out bytes.Buffer
 	root.SetOut(&out)
 	root.SetErr(&out)
-	root.SetArgs(args)
-	err := root.ExecuteContext(t.Context())
+	err := run(t.Context(), root, args)
 	return out.String(), err
+}
+
+func TestRepeatedFlagIsReported(t *testing.T) {
+	for _, flags := range []string{"--rate 1 -r 2", "--label a=1 --label b=1 --label a=2"} {
+		out, err := execute(t, strings.Fields("produce "+flags+" --timeout 0")...)
+		if exitCode(err) != exitUsage || strings.Count(out, "more than once") != 1 {
+			t.Errorf("%s: %v\n%s", flags, err, out)
+		}
+	}
 }
 
 func TestWrongUsage(t *testing.T) {

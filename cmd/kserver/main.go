@@ -49,11 +49,29 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 	cmd.SetArgs(args)
 	cmd.SetOut(stdout)
 	cmd.SetErr(stderr)
-	err := cmd.Execute()
+	err := checkRepeats(cmd, args, stderr)
+	if err == nil {
+		err = cmd.Execute()
+	}
 	if _, silent := errors.AsType[exitError](err); err != nil && !silent {
 		fmt.Fprintf(stderr, "kserver: %v\n", err)
 	}
 	return exitCode(err)
+}
+
+// checkRepeats refuses a flag that takes one value and gets several. For the broker and its settings it only warns, because
+// a service or an image may append flags to override its own, and must still start.
+func checkRepeats(root *cobra.Command, args []string, stderr io.Writer) error {
+	cmd, repeats := usage.Repeats(root, args, "override")
+	for _, r := range repeats {
+		isSetting := slices.ContainsFunc(flagKeys(), func(d *configs.Def) bool { return d.Name == r.Flag })
+		configuresBroker := cmd.Flags().Lookup("override") != nil && (isSetting || r.Flag == "override" || r.Flag == "config")
+		if cmd != root && !configuresBroker {
+			return usageError{fmt.Errorf("%s, with different values; give only one", r)}
+		}
+		fmt.Fprintf(stderr, "kserver: warning: %s; the last value applies\n", r)
+	}
+	return nil
 }
 
 // addClientCommands adds the commands that a broker does without, because their flags take time and memory to build.

@@ -49,6 +49,13 @@ type Partition struct {
 	MinISR           int // min.insync.replicas
 }
 
+// needs returns the replication factor and the effective min ISR. As on the leader, a new replica that only replaces another
+// raises neither.
+func (p *Partition) needs() (factor, minISR int) {
+	factor = len(p.Replicas) - min(p.Adding, p.Removing)
+	return factor, max(1, min(p.MinISR, factor))
+}
+
 // Evaluate returns a Status with Controller, Nodes and Health. Its cost is linear in the number of replicas.
 func Evaluate(c *Cluster) operations.Status {
 	e := evaluation{Cluster: c, nodes: map[int32]*node{}, waiting: map[string]*waiters{}}
@@ -147,9 +154,7 @@ func (e *evaluation) addPartition(p *Partition) {
 		e.health.Offline.Add(p.Partition)
 		e.addWaiting(p)
 	}
-	// As on the leader, a new replica that only replaces another does not raise the effective min ISR.
-	factor := len(p.Replicas) - min(p.Adding, p.Removing)
-	minISR := max(1, min(p.MinISR, factor))
+	factor, minISR := p.needs()
 	if p.MinISR == 1 && factor >= 3 {
 		e.commitAlone++
 	}
@@ -238,6 +243,8 @@ func (c *Cluster) leaderless() bool {
 	return c.Controller == operations.NoController && !c.QuorumUnknown
 }
 
+const losesMajority = "the quorum would lose its majority: %d of %d voters would be up and caught up"
+
 // judgeStop decides whether a node may be stopped. It may if that causes no outage that waiting could avoid.
 func (e *evaluation) judgeStop(n *node) {
 	risk := func(format string, args ...any) { n.StopRisks = append(n.StopRisks, fmt.Sprintf(format, args...)) }
@@ -247,12 +254,12 @@ func (e *evaluation) judgeStop(n *node) {
 	if e.leaderless() {
 		risk("no active controller responds, so no other broker can take over its partitions")
 	} else if n.Voter && n.Up {
-		switch others, voters := e.otherVoters(n); {
+		switch others, voters := e.otherVoters(n.ID); {
 		case others > voters/2:
 		case others == voters-1:
 			warn("there will be no active controller until it is back: the quorum has only %s", count(voters, "voter", "voters"))
 		default:
-			risk("the quorum would lose its majority: %d of %d voters would be up and caught up", others, voters)
+			risk(losesMajority, others, voters)
 		}
 	}
 	if len(e.lockedOut) > 0 {
@@ -273,16 +280,16 @@ func (e *evaluation) judgeStop(n *node) {
 	n.SafeToStop = len(n.StopRisks) == 0
 }
 
-// otherVoters counts the voters that could form a majority without n, and all voters. A node that shuts
+// otherVoters counts the voters that could form a majority without some nodes, and all voters. A node that shuts
 // down stays in the quorum for a while after its broker has left, so such a voter does not count.
-func (e *evaluation) otherVoters(n *node) (others, voters int) {
+func (e *evaluation) otherVoters(without ...int32) (others, voters int) {
 	for _, v := range e.sorted {
 		if !v.Voter {
 			continue
 		}
 		voters++
 		leaving := v.AsBroker == operations.RoleStopping || v.AsBroker == operations.RoleDown
-		if v != n && v.AsController == operations.RoleUp && !leaving {
+		if !slices.Contains(without, v.ID) && v.AsController == operations.RoleUp && !leaving {
 			others++
 		}
 	}

@@ -1,4 +1,4 @@
-// Package usage adjusts the help of kserver's and kbench's commands.
+// Package usage adjusts the help of kserver's and kbench's commands, and finds flags that contradict each other.
 package usage
 
 import (
