@@ -166,7 +166,7 @@ func (d *drain) describe(done string, moves []move) command.PlanPart {
 		part.Change("replicas of "+m.String(), ids(m.from), ids(m.to))
 	}
 	if len(d.moves) > 0 {
-		part.Add("to copy", "about "+byteSize(d.layout.toCopy(d.moves, d.disks)))
+		part.Add("to copy", d.layout.toCopy(d.moves, d.disks))
 		part.MarkVolatile()
 	}
 	return part

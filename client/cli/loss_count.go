@@ -88,6 +88,10 @@ func (c *lossCounter) count(t kadm.TopicDetail, sizes map[int32]client.TieredSiz
 			return []command.Loss{{Topic: t.Topic, Precision: command.Unknown, Cause: cause}}
 		}
 		kept, precision := c.firstKept(p, start, end, sizes[p.Partition])
+		if precision == command.Unknown {
+			cause += "; the sizes of the partitions are unknown, and need Describe on the cluster"
+			return []command.Loss{{Topic: t.Topic, Precision: command.Unknown, Cause: cause}}
+		}
 		loss.Records, loss.Of, loss.Precision = loss.Records+kept-start, loss.Of+end-start, max(loss.Precision, precision)
 	}
 	if loss.Records == 0 {
@@ -96,7 +100,7 @@ func (c *lossCounter) count(t kadm.TopicDetail, sizes map[int32]client.TieredSiz
 	return []command.Loss{loss}
 }
 
-// firstKept returns the offset from which all records of a partition stay.
+// firstKept returns the offset from which all records of a partition stay. It is Unknown if it depends on a size that is.
 func (c *lossCounter) firstKept(p kadm.PartitionDetail, start, end int64, size client.TieredSize) (int64, command.Precision) {
 	kept, precision := start, command.Exact
 	raise := func(offset int64, known bool, how command.Precision) {
@@ -112,6 +116,9 @@ func (c *lossCounter) firstKept(p kadm.PartitionDetail, start, end int64, size c
 		raise(offset, known, command.Exact)
 	}
 	if c.maxBytes != retention.Unlimited { // estimate by the average size of the local records, or else of the remote ones
+		if size.Local == nil && kept < end {
+			return kept, command.Unknown
+		}
 		localStart, _ := c.localStart.Get(p.Topic, p.Partition) // old brokers have none
 		bytes, records := size.Local, end-max(start, localStart)
 		if records == 0 {

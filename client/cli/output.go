@@ -133,6 +133,9 @@ func orEmpty[T any](list []T) []T {
 	return list
 }
 
+// unknownValue stands in a plan for a number that the cluster hides or cannot report.
+const unknownValue = "unknown"
+
 // number prints a number that may be unknown, which a table shows as a dash.
 func number(n *int64) string {
 	if n == nil {

@@ -238,7 +238,7 @@ func planReassign(
 		}
 	}
 	if len(moves) > 0 {
-		part.Add("to copy", "about "+byteSize(l.toCopy(moves, d)))
+		part.Add("to copy", l.toCopy(moves, d))
 		part.MarkVolatile()
 	}
 	return command.Plan{part}, nil

@@ -13,14 +13,14 @@ import (
 )
 
 // movingLine is a reassignment in progress. Size is the bytes that its new replicas have to copy in
-// all, and Copied the part that they have.
+// all, and Copied the part that they have. Both are null if they are unknown.
 type movingLine struct {
 	Topic     string   `json:"topic"`
 	Partition int32    `json:"partition"`
 	From      []int32  `json:"from"`
 	To        []int32  `json:"to"`
-	Size      int64    `json:"size"`
-	Copied    int64    `json:"copied"`
+	Size      *int64   `json:"size"`
+	Copied    *int64   `json:"copied"`
 	Waiting   []string `json:"waiting"`
 }
 
@@ -31,7 +31,11 @@ func listMoves(ctx context.Context, s *session, l *layout, partitions []kadm.Par
 	list := []movingLine{}
 	for i, p := range partitions {
 		r := l.remaining(partitions[i:i+1], d)
-		list = append(list, movingLine{p.Topic, p.Partition, l.original(p), l.target(p), r.size, r.size - r.left, orEmpty(r.waiting)})
+		line := movingLine{Topic: p.Topic, Partition: p.Partition, From: l.original(p), To: l.target(p), Waiting: orEmpty(r.waiting)}
+		if d.knowsSize(p) {
+			line.Size, line.Copied = &r.size, new(r.size-r.left)
+		}
+		list = append(list, line)
 	}
 	return s.out.show(list, func(w io.Writer) error {
 		if len(list) == 0 {
@@ -41,7 +45,7 @@ func listMoves(ctx context.Context, s *session, l *layout, partitions []kadm.Par
 		rows := make([][]string, len(list))
 		for i, m := range list {
 			rows[i] = []string{
-				m.Topic, fmt.Sprint(m.Partition), ids(m.From), ids(m.To), byteSize(m.Copied), byteSize(m.Size), strings.Join(m.Waiting, "; "),
+				m.Topic, fmt.Sprint(m.Partition), ids(m.From), ids(m.To), knownSize(m.Copied), knownSize(m.Size), strings.Join(m.Waiting, "; "),
 			}
 		}
 		return Table(w, "TOPIC PARTITION FROM TO COPIED SIZE WAITING", rows)

@@ -157,5 +157,13 @@ func (d disks) partitionSize(p kadm.PartitionDetail) (size int64) {
 	return size
 }
 
+// knowsSize reports whether a broker has reported a replica of the partition.
+func (d disks) knowsSize(p kadm.PartitionDetail) bool {
+	return slices.ContainsFunc(p.Replicas, func(id int32) bool {
+		_, known := d.replicas[replica{nameOf(p), id}]
+		return known
+	})
+}
+
 // isFull reports whether a broker has a log directory that rejects writes.
 func (d disks) isFull(broker int32) bool { return slices.ContainsFunc(d.dirs[broker], isFull) }

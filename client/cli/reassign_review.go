@@ -207,11 +207,16 @@ func (l *layout) involved(moves []move) []kadm.PartitionDetail {
 	return list
 }
 
-// toCopy returns the bytes that the moves have to copy.
-func (l *layout) toCopy(moves []move, d disks) (bytes int64) {
+// toCopy formats the bytes that the moves have to copy.
+func (l *layout) toCopy(moves []move, d disks) string {
+	var bytes int64
 	for _, m := range moves {
 		p := l.detail(m.topicPartition)
-		bytes += int64(len(without(m.to, p.Replicas))) * d.partitionSize(p)
+		added := len(without(m.to, p.Replicas))
+		if added > 0 && !d.knowsSize(p) {
+			return unknownValue
+		}
+		bytes += int64(added) * d.partitionSize(p)
 	}
-	return bytes
+	return "about " + byteSize(bytes)
 }

@@ -78,7 +78,7 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 	}
 	var starts, ends kadm.ListedOffsets
 	var readers map[string][]string
-	sizes := make(map[string]int64)
+	var onDisk disks
 	if len(there) > 0 {
 		if starts, err = client.ListOffsets(ctx, s.cluster.adm.ListStartOffsets, there...); err != nil {
 			return err
@@ -95,9 +95,7 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 				partitions.Add(name, p)
 			}
 		}
-		for _, d := range s.cluster.logDirs(ctx, partitions) {
-			d.Topics.Each(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
-		}
+		onDisk = newDisks(s.cluster.logDirs(ctx, partitions))
 	}
 	var plan command.Plan
 	var results []topicResult
@@ -114,16 +112,10 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		}
 		part := command.NewPart("topic", name, r.Done)
 		if details[name].Err == nil {
-			records := int64(0)
-			for _, p := range describeTopic(details[name], starts, ends).PartitionDetails {
-				if p.StartOffset != nil && p.EndOffset != nil {
-					records += *p.EndOffset - *p.StartOffset
-				}
-			}
 			part.Remove("partitions", fmt.Sprint(len(details[name].Partitions)))
-			part.Remove("records", fmt.Sprint(records))
+			part.Remove("records", recordCount(describeTopic(details[name], starts, ends)))
 			part.MarkVolatile()
-			part.Remove("size on disk", byteSize(sizes[name]))
+			part.Remove("size on disk", sizeOnDisk(details[name], onDisk))
 			part.MarkVolatile()
 			if loss := systemTopicLoss[name]; loss != "" {
 				part.Note("Warning: without this topic, %s.", loss)
@@ -135,6 +127,36 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		plan, results = append(plan, part), append(results, r)
 	}
 	return errors.Join(showTopicPlan(s.out, plan, results), failures.err())
+}
+
+// recordCount formats the number of offsets in a topic.
+func recordCount(t topicDescription) string {
+	records := int64(0)
+	for _, p := range t.PartitionDetails {
+		if p.StartOffset == nil || p.EndOffset == nil {
+			return unknownValue
+		}
+		records += *p.EndOffset - *p.StartOffset
+	}
+	return fmt.Sprint(records)
+}
+
+// sizeOnDisk formats the size of all replicas of a topic. It is a lower bound if a partition has a replica of unknown size.
+func sizeOnDisk(t kadm.TopicDetail, d disks) string {
+	size, bound := int64(0), ""
+	for _, p := range t.Partitions {
+		if !d.knowsSize(p) {
+			return unknownValue
+		}
+		for _, id := range p.Replicas {
+			r := replica{nameOf(p), id}
+			if _, known := d.replicas[r]; !known {
+				bound = "at least "
+			}
+			size += d.replicas[r].Size + d.futures[r].Size
+		}
+	}
+	return bound + byteSize(size)
 }
 
 // schemasTopic is the topic of a schema registry.

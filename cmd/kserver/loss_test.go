@@ -133,3 +133,22 @@ func TestApplyPrunesOnlyItsPrefixes(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestHiddenSizesAreUnknown(t *testing.T) {
+	t.Parallel()
+	admin, ann := adminAndAnn(t)
+	admin.run(exitOK, "produce", "orders", "--file", admin.file("1\n2\n3\n"))
+	admin.run(exitOK, words("acl add --user ann --topic orders all")...)
+	ann.contains(exitOK, "topic delete orders --dry-run", "records 3 -> none", "size on disk unknown -> none")
+	ann.contains(exitOK, "config set topic orders retention.bytes=1000000000000 --dry-run",
+		"may lose an unknown number of records", "Describe on the cluster")
+}
+
+func TestSizesOnAStoppedBrokerAreUnknown(t *testing.T) {
+	t.Parallel()
+	c := startPolicyCluster(t)
+	c.run(exitOK, words("topic create orders -p 3 -r 1")...)
+	c.kill(3)
+	c.contains(exitOK, "topic delete orders --dry-run", "records unknown -> none", "size on disk unknown -> none")
+	c.contains(exitOK, "cluster drain 3 --dry-run", "to copy none -> unknown")
+}
