@@ -114,7 +114,7 @@ func newDrain(ctx context.Context, s *session, id int32, o drainOptions) (*drain
 // begun reports whether the node is draining already.
 func (d *drain) begun() bool { return slices.Contains(d.layout.draining, d.id) }
 
-// plan chooses the new replicas. It fails if there are too few brokers.
+// plan chooses the new replicas. It fails if there are too few brokers, or the topic policy wants more replicas.
 func (d *drain) plan(ctx context.Context) error {
 	l := d.layout
 	if len(without(l.open(), []int32{d.id})) == 0 {
@@ -128,6 +128,9 @@ func (d *drain) plan(ctx context.Context) error {
 		}
 		return client.Failf(client.ExitFailed, "%s on node %d cannot move: every other broker already has a replica of the partition%s; "+
 			"add a broker, or give --fewer-replicas", count(stuck, "replica"), d.id, unavailable)
+	}
+	if err := checkMinFactor(ctx, d.cluster, l, d.moves); err != nil {
+		return err
 	}
 	d.disks = d.cluster.disks(ctx, l.involved(d.moves))
 	minISR, err := d.cluster.minISR(ctx, topicsOf(d.moves))
@@ -184,8 +187,12 @@ func (d *drain) showPlan(ctx context.Context, part command.PlanPart) error {
 func (d *drain) run(ctx context.Context, moves []move) error {
 	topics := topicsOf(slices.Concat(d.moves, d.layout.reversals(d.layout.partitions(d.leaves))))
 	return throttled(ctx, d.session, d.layout, topics, d.moves, d.leaves, d.throttle, func() (complete bool, err error) {
-		if err := d.cluster.startMoves(moves, placed); err != nil {
-			return false, err
+		// The policy does not limit internal topics, so they go last, in case it refuses what plan could not foresee.
+		for _, internal := range []bool{false, true} {
+			part := slices.DeleteFunc(slices.Clone(moves), func(m move) bool { return isSystemTopic(d.layout.topics[m.topic]) != internal })
+			if err := d.cluster.startMoves(part, placed); err != nil {
+				return false, err
+			}
 		}
 		if d.managed {
 			ctx, cancel := d.cluster.step()

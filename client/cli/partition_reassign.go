@@ -174,10 +174,10 @@ func reassignTo(ctx context.Context, s *session, l *layout, goals []move, dirs m
 		p := l.detail(m.topicPartition)
 		return slices.Equal(m.to, p.Replicas) && !l.isMoving(p) && len(d.misplaced(m, dirs)) == 0
 	})
+	if err := checkMinFactor(ctx, s.cluster, l, moves); err != nil {
+		return err
+	}
 	if o.dryRun {
-		if err := checkMinFactor(ctx, s.cluster, l, moves); err != nil {
-			return err
-		}
 		return s.out.showDryRun(planReassign(ctx, s.cluster, l, changed, dirs, d, minISR))
 	}
 	if l.hasStates {

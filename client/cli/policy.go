@@ -26,13 +26,14 @@ func checkUnprotected(ctx context.Context, cc *clusterClient, topic string) erro
 }
 
 // checkMinFactor returns an error if a move is known to leave a partition with fewer replicas than the policy allows.
+// A run needs it as much as a dry run: the controller judges each partition alone, and would shrink the internal topics.
 func checkMinFactor(ctx context.Context, cc *clusterClient, l *layout, moves []move) error {
 	entries, _ := cc.describeConfig(ctx, resource{kind: kmsg.ConfigResourceTypeBroker}, operations.MinFactorKey)
 	least, _ := strconv.Atoi(configValues(entries)[operations.MinFactorKey])
 	for _, m := range moves {
 		if len(m.to) < min(least, len(l.target(l.detail(m.topicPartition)))) && !isSystemTopic(l.topics[m.topic]) {
 			return client.TopicError(m.topic, kerr.PolicyViolation,
-				fmt.Sprintf("the replication factor %d is below %s=%d", len(m.to), operations.MinFactorKey, least))
+				fmt.Sprintf("the replication factor %d is below %s=%d; nothing was changed", len(m.to), operations.MinFactorKey, least))
 		}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -80,8 +79,11 @@ func alterReplicas(ctx context.Context, s *session, names []string, c replicasCh
 		}
 		return results
 	}
+	if err := checkMinFactor(ctx, s.cluster, l, moves); err != nil {
+		return err
+	}
 	if c.dryRun {
-		if err := cmp.Or(s.cluster.mayAlterCluster(ctx), checkMinFactor(ctx, s.cluster, l, moves)); err != nil {
+		if err := s.cluster.mayAlterCluster(ctx); err != nil {
 			return err
 		}
 		results := done("could be altered")
