@@ -33,6 +33,7 @@ func newGroupDeleteCommand(c *connection) *cobra.Command {
 		if *dryRun {
 			return s.out.showDryRun(planGroupDelete(ctx, s.cluster, names))
 		}
+		old := s.cluster.adm.FetchManyOffsets(ctx, names...)
 		answers, err := s.cluster.adm.DeleteGroups(ctx, names...)
 		if err != nil {
 			return err
@@ -47,6 +48,7 @@ func newGroupDeleteCommand(c *connection) *cobra.Command {
 			a := answers[name]
 			if failures.add(deleteGroupError(name, a.Err, a.ErrMessage)) {
 				results = append(results, result{name, "deleted"})
+				noteUndo(s.out, name, committedOffsets(old[name].Fetched))
 			}
 		}
 		shown := s.out.show(results, func(w io.Writer) error {

@@ -30,7 +30,7 @@ group first: they would overwrite the new offsets.
 If an offset is out of range, the partition's earliest or latest offset is used, whichever is nearer.
 A time without a zone is local time, whereas kafka-consumer-groups reads it as UTC.
 
-To be able to undo a reset, first save the offsets with --to-current --export; --from-file brings them back.
+A reset prints the old offsets, and --to-current --export saves the current ones; --from-file brings them back.
 The file is the CSV of kafka-consumer-groups: topic,partition,offset. If its lines begin with a group, only
 those of GROUP are used.`
 
@@ -299,7 +299,7 @@ func (f resetFlags) run(ctx context.Context, s *session, group string, target re
 	case f.export && len(rows) == 0:
 		return client.Failf(client.ExitNotFound, "group %s has no offsets in these topics: there is nothing to export", group)
 	case f.execute:
-		if err := commitReset(ctx, s.cluster, group, rows); err != nil {
+		if err := commitReset(ctx, s, group, rows); err != nil {
 			return err
 		}
 	case !f.export:
@@ -325,12 +325,7 @@ func resetRows(ctx context.Context, s *session, group string, t resetTarget, sco
 	if err := fetched.Error(); err != nil && t.current { // a saved file must not lack a partition
 		return nil, fmt.Errorf("offsets of group %s: %w", group, err)
 	}
-	commits := make(client.Offsets)
-	fetched.Each(func(o kadm.OffsetResponse) {
-		if o.Err == nil && o.At >= 0 {
-			commits.Set(o.Topic, o.Partition, o.At)
-		}
-	})
+	commits := committedOffsets(fetched)
 	if scopes == nil {
 		if scopes = scopesOf(commits); len(scopes) == 0 {
 			return nil, client.Failf(client.ExitNotFound, "group %s has no offsets; name the topics with --topic", group)
@@ -360,6 +355,17 @@ func resetRows(ctx context.Context, s *session, group string, t resetTarget, sco
 	return planReset(t, scopes, commits, e, timed)
 }
 
+// committedOffsets leaves out the partitions that have an error or no offset.
+func committedOffsets(fetched kadm.OffsetResponses) client.Offsets {
+	commits := make(client.Offsets)
+	fetched.Each(func(o kadm.OffsetResponse) {
+		if o.Err == nil && o.At >= 0 {
+			commits.Set(o.Topic, o.Partition, o.At)
+		}
+	})
+	return commits
+}
+
 // namedPartitions returns the partition numbers of all scopes, or nil if one of them is a whole topic.
 func namedPartitions(scopes []resetScope) (partitions []int32) {
 	for _, scope := range scopes {
@@ -387,16 +393,21 @@ func checkInactive(ctx context.Context, cc *clusterClient, group string) error {
 	return nil
 }
 
-// commitReset commits a plan, if the group has no members.
-func commitReset(ctx context.Context, cc *clusterClient, group string, rows []resetRow) error {
-	if err := checkInactive(ctx, cc, group); err != nil {
+// commitReset commits a plan, if the group has no members. It prints the way back also if it fails, because a part may have succeeded.
+func commitReset(ctx context.Context, s *session, group string, rows []resetRow) error {
+	if err := checkInactive(ctx, s.cluster, group); err != nil {
 		return err
 	}
 	var commit kadm.Offsets
+	old := client.Offsets{}
 	for _, r := range rows {
 		commit.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.New, LeaderEpoch: -1})
+		if r.Committed != nil && *r.Committed != r.New {
+			old.Set(r.Topic, r.Partition, *r.Committed)
+		}
 	}
-	answers, err := cc.adm.CommitOffsets(ctx, group, commit)
+	answers, err := s.cluster.adm.CommitOffsets(ctx, group, commit)
+	noteUndo(s.out, group, old)
 	if err != nil {
 		return fmt.Errorf("group %s: %w", group, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kserver/client"
+	"kserver/client/command"
 	"kserver/client/recordtext"
 )
 
@@ -166,4 +167,19 @@ func scopesInFile(file client.Offsets, scopes []resetScope) ([]resetScope, error
 		}
 	}
 	return scopesOf(selected), nil
+}
+
+// noteUndo prints the offsets that a group had before a change, in the format of --from-file.
+func noteUndo(out *output, group string, old client.Offsets) {
+	if len(old) == 0 {
+		return
+	}
+	var csv strings.Builder
+	for _, scope := range scopesOf(old) {
+		for _, partition := range scope.partitions {
+			fmt.Fprintf(&csv, "\n%s,%d,%d", scope.topic, partition, old[scope.topic][partition])
+		}
+	}
+	out.note("to undo, save the next lines as a file, and give it to kserver group reset-offsets %s --execute --from-file%s",
+		command.Quote(visible(group)), &csv)
 }

@@ -97,7 +97,9 @@ var kserverKeys = []*Def{
 			"written more than twice as much, the broker stops reading _schemas. If it is not set, new versions are also refused above a "+
 			"quarter of the machine's memory."),
 	own(String, "audit.log", "", notNull{},
-		"Audit log file. It gets one JSON line for each login, denied request and change of cluster metadata, with the principal, client address, action and result. The value log writes these lines to the broker's own log; empty disables auditing."),
+		"Audit log file. It gets one JSON line for each login, denied request, reset of group offsets and change of cluster metadata, "+
+			"with the principal, client address, action and result. "+
+			"The value log writes these lines to the broker's own log; empty disables auditing."),
 	own(Long, "audit.log.max.bytes", "104857600", atLeast(4096),
 		"Size at which the audit.log file is rotated, in bytes. The previous file is kept in the same directory with the suffix .1."),
 	bound(clusterWide(own(Long, "replica.move.throttled.rate", "104857600", atLeast(1),

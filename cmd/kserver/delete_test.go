@@ -51,7 +51,7 @@ func TestWarningsOfLikelyMistakes(t *testing.T) {
 	u.run(exitOK, "produce", "t", "-v", "x")
 	u.run(exitOK, "consume", "t", "-e", "-g", "billing")
 	u.fails(exitOK, "if the name is misspelt", "group", "reset", "biling", "-t", "t", "--to-earliest")
-	if _, stderr := u.run(exitOK, "group", "reset", "billing", "-t", "t", "--to-earliest", "--execute"); stderr != "" {
+	if _, stderr := u.run(exitOK, "group", "reset", "billing", "-t", "t", "--to-earliest", "--execute"); strings.Contains(stderr, "warning") {
 		t.Error(stderr)
 	}
 	const loss = "all groups lose their committed offsets"

@@ -1,5 +1,5 @@
-// Package audit records logins, denied operations, deletions of records and changes to the cluster
-// metadata, as one JSON line per event.
+// Package audit records logins, denied operations, deletions of records, resets of group offsets and changes
+// to the cluster metadata, as one JSON line per event.
 //
 // Its volume is bounded. The first of a series of identical events is written immediately. Repeats are
 // counted for a minute and then summarized in one line. A Log limits the number of distinct events

@@ -30,14 +30,16 @@ type Event struct {
 	Resource  string `json:"resource,omitempty"`
 	// Values has the values that a change asks for, without secrets.
 	Values string `json:"values,omitempty"`
+	// OldOffsets has the offsets that a group had before a change, as lines of topic,partition,offset.
+	OldOffsets string `json:"old_offsets,omitempty"`
 	// Result is the name of Kafka's error code, NONE for a success.
 	Result string `json:"result"`
 }
 
 // allowance returns how much of a capacity the event may use. Any client can cause failures at will,
-// and Kafka Streams deletes records all the time, so a quarter is reserved for the other successes.
+// Kafka Streams deletes records all the time, and a consumer may keep rewinding, so a quarter is reserved for the other successes.
 func (e *Event) allowance(capacity int) int {
-	if e.Result == "NONE" && e.Request != "DeleteRecords" {
+	if e.Result == "NONE" && e.Request != "DeleteRecords" && e.Request != "OffsetCommit" {
 		return capacity
 	}
 	return capacity * 3 / 4

@@ -16,6 +16,7 @@ func handle08OffsetCommit(b *Broker, r *Request) {
 	if !r.Decode(req) {
 		return
 	}
+	observe := b.commitObserver(r, req)
 	r.Async()
-	b.Groups.OffsetCommit(req, func(resp *kmsg.OffsetCommitResponse) { r.Reply(resp) })
+	b.Groups.ObservedCommit(req, observe, func(resp *kmsg.OffsetCommitResponse) { r.Reply(resp) })
 }

@@ -1,6 +1,11 @@
 package handlers
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/coordinator/group"
+	"kserver/protocol"
+)
 
 // DeleteGroups (key 42), versions 0-3.
 //
@@ -13,5 +18,12 @@ func handle42DeleteGroups(b *Broker, r *Request) {
 		return
 	}
 	r.Async()
-	b.Groups.DeleteGroups(req, func(resp *kmsg.DeleteGroupsResponse) { r.Reply(resp) })
+	b.withOldOffsets(req.Groups, func(old map[string][]group.OffsetChange) {
+		b.Groups.DeleteGroups(req, func(resp *kmsg.DeleteGroupsResponse) {
+			for _, g := range resp.Groups {
+				b.auditOffsets(r, g.Group, old[g.Group], protocol.ErrorCode(g.ErrorCode))
+			}
+			r.Reply(resp)
+		})
+	})
 }

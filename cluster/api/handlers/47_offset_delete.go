@@ -1,6 +1,12 @@
 package handlers
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/coordinator/group"
+)
 
 // OffsetDelete (key 47), version 0 (KIP-496).
 //
@@ -13,5 +19,17 @@ func handle47OffsetDelete(b *Broker, r *Request) {
 		return
 	}
 	r.Async()
-	b.Groups.OffsetDelete(req, func(resp *kmsg.OffsetDeleteResponse) { r.Reply(resp) })
+	b.withOldOffsets([]string{req.Group}, func(old map[string][]group.OffsetChange) {
+		b.Groups.OffsetDelete(req, func(resp *kmsg.OffsetDeleteResponse) {
+			var asked []group.OffsetChange
+			for _, t := range req.Topics {
+				for _, p := range t.Partitions {
+					asked = append(asked, group.OffsetChange{Topic: t.Topic, Partition: p.Partition, Old: -1, New: -1})
+				}
+			}
+			deleted := slices.DeleteFunc(offsetsIn(old[req.Group], asked), func(c group.OffsetChange) bool { return c.Old < 0 })
+			b.auditOffsets(r, req.Group, deleted, resultOf(resp))
+			r.Reply(resp)
+		})
+	})
 }

@@ -96,7 +96,7 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 		e.Resource = clipped(alteredLink(&what))
 	}
 	r.access.changed = func(resp kmsg.Response) {
-		if e.Result = firstError(reflect.ValueOf(resp).Elem()).String(); refusedPromotion(resp) {
+		if e.Result = resultOf(resp).String(); refusedPromotion(resp) {
 			e.Result = protocol.PolicyViolation.String()
 		}
 		log.Record(e)
@@ -174,7 +174,9 @@ func names(v reflect.Value, field string, add func(string) bool) bool {
 	return true
 }
 
-// firstError returns the first error code in a response.
+// resultOf returns the first error code in a response.
+func resultOf(resp kmsg.Response) protocol.ErrorCode { return firstError(reflect.ValueOf(resp).Elem()) }
+
 func firstError(v reflect.Value) (code protocol.ErrorCode) {
 	if f := v.FieldByName("ErrorCode"); f.IsValid() {
 		code = protocol.ErrorCode(f.Int())

@@ -79,6 +79,8 @@ type Client struct {
 	Telemetry atomic.Bool
 	// Shares is set if the share manager must be notified when the connection closes.
 	Shares atomic.Bool
+	// groups tells a reset of offsets from a consumer's commit; see commitObserver. Loop only.
+	groups groupUse
 	// Usage counts the load of the connection. Loop only.
 	Usage usage.Meter
 	// broker is the peer's node id plus 1 if this connection carries broker heartbeats or Raft

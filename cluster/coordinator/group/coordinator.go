@@ -215,6 +215,14 @@ func (c *Coordinator) LeaveGroup(req *kmsg.LeaveGroupRequest, reply func(*kmsg.L
 // OffsetCommit handles OffsetCommit v2-10. Unknown partitions get their error without a group
 // lookup, and if all are unknown, the request never reaches the shard. An empty group id is valid.
 func (c *Coordinator) OffsetCommit(req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
+	c.ObservedCommit(req, nil, reply)
+}
+
+// ObservedCommit is OffsetCommit. Before reply, it calls observe, unless that is nil, with the offsets that it has tried to write.
+// A code other than NONE means that the write may have failed.
+func (c *Coordinator) ObservedCommit(
+	req *kmsg.OffsetCommitRequest, observe func(*Replaced, protocol.ErrorCode), reply func(*kmsg.OffsetCommitResponse),
+) {
 	resp, items := c.commitResponse(req)
 	if len(items) == 0 {
 		reply(resp)
@@ -229,8 +237,16 @@ func (c *Coordinator) OffsetCommit(req *kmsg.OffsetCommitRequest, reply func(*km
 		return
 	}
 	c.do(c.PartitionFor(req.Group), func(ev *coordinator.Event, s *shard) {
+		var replaced *Replaced
+		if observe != nil {
+			replaced = s.offsetsOf(req.Group, items)
+		}
 		s.commitOffsets(ev, req, items)
 		ev.Answer(func(code protocol.ErrorCode) {
+			if observe != nil {
+				replaced.keepAccepted(items)
+				observe(replaced, code)
+			}
 			if code != protocol.None {
 				setCodes(items, code)
 			}
