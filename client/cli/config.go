@@ -181,6 +181,7 @@ func (c *connection) changeConfig(cmd *cobra.Command, change func([]string) (con
 	}
 	return c.admin(check, func(ctx context.Context, s *session, args []string) error {
 		changed := count(len(wanted.set)+len(wanted.unset), "setting")
+		notes := s.cluster.protectionNotes(r, wanted)
 		if *dryRun {
 			part := command.NewPart(args[0], args[1], "could be changed")
 			part.Title = fmt.Sprintf("%s: %s could be changed", r, changed)
@@ -191,7 +192,7 @@ func (c *connection) changeConfig(cmd *cobra.Command, change func([]string) (con
 			if err := s.cluster.alterConfig(ctx, r, wanted, true); err != nil {
 				return err
 			}
-			part.Losses = s.cluster.losses(r, wanted)
+			part.Losses, part.Notes = s.cluster.losses(r, wanted), append(part.Notes, notes...)
 			return s.out.showPlan(command.Plan{part}, part)
 		}
 		if err := s.confirmConfig(wanted, r); err != nil {
@@ -201,6 +202,9 @@ func (c *connection) changeConfig(cmd *cobra.Command, change func([]string) (con
 		defer cancel()
 		if err := s.cluster.alterConfig(ctx, r, wanted, false); err != nil {
 			return err
+		}
+		for _, note := range notes {
+			s.out.note("%s", note)
 		}
 		result := struct {
 			Kind string `json:"kind"`

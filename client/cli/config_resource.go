@@ -199,6 +199,8 @@ type configChange struct {
 	set    []string
 	values map[string]string
 	unset  []string
+	// op is what happens with the values: by default they replace the old ones, but they can also be added to a list, or taken from it.
+	op kmsg.IncrementalAlterConfigOp
 }
 
 // newConfigChange parses a change from the command line. Error messages use the parameter from to say
@@ -317,7 +319,7 @@ func (cc *clusterClient) alterConfig(ctx context.Context, r resource, change con
 	for _, key := range change.set {
 		value := change.values[key]
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Op, c.Value = key, kmsg.IncrementalAlterConfigOpSet, &value
+		c.Name, c.Op, c.Value = key, change.op, &value
 		res.Configs = append(res.Configs, c)
 	}
 	for _, key := range change.unset {

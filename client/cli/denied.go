@@ -31,6 +31,7 @@ var deniedKinds = map[*kerr.Error]string{
 var neededOperations = map[string]string{
 	"topic create/topic": "create", "topic delete/topic": "delete", "topic delete-records/topic": "delete",
 	"topic describe/topic": "describe describe_configs", "topic alter/topic": "alter alter_configs",
+	"topic protect": "describe_configs alter_configs", "topic unprotect": "describe_configs alter_configs",
 	"produce": "write", "consume": "read",
 	"group delete/group": "delete", "group reset-offsets": "read", "transaction abort/transactional-id": "write",
 	"transaction abort-hanging/topic": "read", "transaction abort-hanging/cluster": "describe alter",

@@ -18,18 +18,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/protocol/operations"
 )
 
 func newTopicCommand(environ []string) *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "topic",
 		Aliases: []string{"topics"},
-		Short:   "Create, list, describe, alter and delete topics",
+		Short:   "Create, list, describe, alter, protect and delete topics",
 	})
 	c := newConnection(cmd, environ)
 	c.outputFlag(cmd)
 	cmd.AddCommand(newTopicCreateCommand(c), newTopicListCommand(c), newTopicDescribeCommand(c), newTopicAlterCommand(c), newTopicDeleteCommand(c))
-	cmd.AddCommand(newTopicDeleteRecordsCommand(c))
+	cmd.AddCommand(newTopicDeleteRecordsCommand(c), newTopicProtectCommand(c), newTopicUnprotectCommand(c))
 	return cmd
 }
 
@@ -181,6 +182,7 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 					d.Configs[e.Name] = e.Value
 				}
 			}
+			d.ProtectedBy = s.cluster.protectedBy(ctx, name)
 			config := configValues(entries)
 			d.Durability = topicDurability(config["flush.messages"], config["flush.ms"])
 			if strings.EqualFold(config[tieringKey], "true") {
@@ -218,6 +220,8 @@ type topicDescription struct {
 	Tiered bool `json:"tiered,omitempty"`
 	// Link is the cluster link that mirrors the topic.
 	Link string `json:"link,omitempty"`
+	// ProtectedBy is the pattern of topic.policy.protected that covers the topic.
+	ProtectedBy string `json:"protected_by,omitempty"`
 }
 
 // markMirrors sets the Link of mirrors, if the cluster has links and lets this user describe them.
@@ -303,12 +307,15 @@ func (d topicDescription) print(w io.Writer) error {
 	for _, name := range slices.Sorted(maps.Keys(d.Configs)) {
 		settings = append(settings, name+"="+shownValue(d.Configs[name]))
 	}
-	mirror := ""
+	guards := ""
 	if d.Link != "" {
-		mirror = "mirror      of link " + visible(d.Link) + "; it refuses producers until it is promoted\n"
+		guards = "mirror      of link " + visible(d.Link) + "; it refuses producers until it is promoted\n"
+	}
+	if d.ProtectedBy != "" {
+		guards += "protected   by " + visible(d.ProtectedBy) + " in " + operations.ProtectedKey + "\n"
 	}
 	_, err := fmt.Fprintf(w, "topic       %s\n%sid          %s\npartitions  %d\nreplicas    %d\ndurability  %s\nsettings    %s\n\n",
-		d.Name, mirror, cmp.Or(d.ID, "-"), d.Partitions, d.Replicas, d.Durability,
+		d.Name, guards, cmp.Or(d.ID, "-"), d.Partitions, d.Replicas, d.Durability,
 		cmp.Or(strings.Join(settings, ", "), "the defaults of the cluster"))
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package configs
 
 import (
-	"path"
 	"strings"
 	"time"
 
@@ -78,10 +77,4 @@ func (topicPatterns) check(key string, v any) string {
 		}
 	}
 	return ""
-}
-
-// MatchesTopic reports whether an item of a setting with topic patterns covers a topic.
-func MatchesTopic(pattern, topic string) bool {
-	matches, _ := path.Match(pattern, topic) // topicPatterns accepts only valid ones
-	return matches
 }

@@ -23,7 +23,7 @@ const (
 
 var policyKeys = []*Def{
 	policyKey(List, PolicyProtected, "", topicPatterns{},
-		"Topics that nobody can delete, trim or give less retention, separated by commas. * matches any characters."),
+		"Topics that nobody can delete, trim, give less retention or take out of the backup, separated by commas. * matches any characters."),
 	policyKey(Short, PolicyMinFactor, "1", atLeast(1), "Lowest replication factor that a topic can be given."),
 	policyKey(Int, PolicyMaxPartitions, "2147483647", atLeast(1), "Highest number of partitions that a topic can be given."),
 	policyKey(Int, PolicyMaxReplicas, "2147483647", atLeast(1), "Highest number of replicas that clients can give a broker."),

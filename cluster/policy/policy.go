@@ -18,6 +18,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/internal/retention"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 func shared(image *metadata.MetadataImage) map[string]string {
@@ -51,12 +52,28 @@ func patterns(image *metadata.MetadataImage) []string {
 
 // Protection returns the pattern that protects a topic, or "".
 func Protection(image *metadata.MetadataImage, topic string) string {
-	for _, pattern := range patterns(image) {
-		if configs.MatchesTopic(pattern, topic) {
-			return pattern
+	return operations.FirstMatch(patterns(image), topic)
+}
+
+// Unprotected returns the sorted topics that lose their protection with these records.
+func Unprotected(image *metadata.MetadataImage, records []metadata.Record) (topics []string) {
+	for _, r := range records {
+		change, ok := r.(*metadata.ConfigRecord)
+		if !ok || change.Resource != metadata.BrokerResource("") || change.Name != configs.PolicyProtected {
+			continue
+		}
+		before, after := patterns(image), []string(nil)
+		if change.Value != nil {
+			after = configs.PolicyValue[[]string](map[string]string{change.Name: *change.Value}, change.Name)
+		}
+		for t := range image.Topics() {
+			if operations.FirstMatch(before, t.Name) != "" && operations.FirstMatch(after, t.Name) == "" {
+				topics = append(topics, t.Name)
+			}
 		}
 	}
-	return ""
+	slices.Sort(topics)
+	return topics
 }
 
 // CheckUnprotected returns an error if a topic is protected. action completes "it cannot", as in "be deleted".
@@ -211,7 +228,7 @@ func Outside(image *metadata.MetadataImage) (found []string) {
 	}
 	topics := slices.Collect(image.Topics())
 	for _, pattern := range patterns(image) {
-		if !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return configs.MatchesTopic(pattern, t.Name) }) {
+		if !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return operations.MatchesTopic(pattern, t.Name) }) {
 			note(violation("No topic matches %s in %s, where only * is a wildcard.", pattern, configs.PolicyProtected))
 		}
 	}

@@ -2,7 +2,49 @@ package main
 
 import (
 	"testing"
+
+	"kserver/client"
+	"kserver/client/cli"
 )
+
+func TestProtectAddsToWhatOthersProtect(t *testing.T) {
+	t.Parallel()
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
+	u.run(exitOK, words("topic create orders ledger-a ledger-b")...)
+	u.contains(exitOK, "topic protect orders --dry-run", "none -> orders")
+	u.run(exitOK, words("topic delete orders --dry-run")...)
+	u.run(exitOK, words("topic protect orders")...)
+	u.run(exitOK, words("topic protect ledger-* ledger-a orders")...)
+	u.prints("orders,ledger-*,ledger-a\n", words("config get broker default topic.policy.protected")...)
+	u.run(exitFailed, words("topic delete orders")...)
+	u.contains(exitOK, "topic describe ledger-b", "protected by ledger-*")
+	u.contains(exitOK, "topic describe orders -o json", `"protected_by": "orders"`)
+	u.contains(exitUsage, "topic protect a,b", "one pattern")
+
+	for _, line := range []string{"set broker default topic.policy.protected=ledger-a", "unset broker default topic.policy.protected"} {
+		u.contains(exitOK, "config "+line+" --dry-run", "lose their protection: ledger-", "orders")
+	}
+	u.contains(client.ExitNotFound, "topic unprotect ledger-b", "ledger-* protects it")
+	u.contains(exitOK, "topic unprotect ledger-a", "ledger-* still protects ledger-a")
+	u.contains(exitOK, "topic unprotect ledger-*", "lose their protection: ledger-a, ledger-b.")
+	u.run(exitOK, words("topic delete ledger-b")...)
+	u.contains(exitOK, "config set broker default topic.policy.protected=ledger-a", "lose their protection: orders.")
+
+	u.run(exitOK, "config", "set", "broker", "default", "topic.policy.protected=ledger-a, orders")
+	u.run(exitOK, words("topic unprotect orders")...)
+	u.run(exitOK, words("topic delete orders")...)
+}
+
+func TestProtectionSaysWhatAPatternMatches(t *testing.T) {
+	t.Parallel()
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
+	u.run(exitOK, words("topic create orders orders.eu")...)
+	for _, line := range []string{"topic protect orders.* --dry-run", "config set broker default topic.policy.protected=orders.*"} {
+		u.contains(exitOK, line, "orders.* matches orders.eu.", "orders.* does not match orders:")
+	}
+	u.contains(exitOK, "topic protect odrers", "odrers matches no topic")
+	u.run(exitOK, words("topic delete orders")...)
+}
 
 func TestPolicyRefusesADecommissionBeforeAnyChange(t *testing.T) {
 	t.Parallel()

@@ -25,6 +25,8 @@ var noForm = map[string]string{
 	"consume":                   "it moves a group only to show records, which the pages with messages do without one",
 	"apply":                     "it reads a file that is kept in version control",
 	"topic-delete-records":      "it cannot be undone, and no page offers it",
+	"topic-protect":             viaSettings,
+	"topic-unprotect":           viaSettings,
 	"transaction-abort-hanging": "brokers abort hanging transactions themselves, unless a coordinator runs Apache Kafka",
 	"schema-register":           viaRegistry,
 	"schema-delete":             viaRegistry,
@@ -41,6 +43,8 @@ var noForm = map[string]string{
 }
 
 const twoClusters = "it is a step of a move between two clusters, which the console only shows"
+
+const viaSettings = "the form for the brokers' settings edits the list, and names the topics that lose their protection"
 
 const viaRegistry = "it uses the registry's REST API, and forms run commands only through a Kafka client"
 

@@ -33,6 +33,7 @@ type topicDescription struct {
 	Leaderless       int
 	Durability       string // "" if the user may not see the settings
 	Tiered           bool
+	ProtectedBy      string             `json:"protected_by"`
 	Configs          map[string]*string // topic-level overrides
 	PartitionDetails []struct {
 		Partition     int32

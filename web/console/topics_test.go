@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -55,4 +56,16 @@ func TestTieredTopicShowsItsRemoteSize(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.await("/topic?name=orders", "<dt>Size in the object store</dt><dd>69 B</dd>", "Remote size")
+}
+
+func TestTopicPageShowsProtection(t *testing.T) {
+	b := open(t)
+	admin := b.admin()
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "topic.policy.protected", Value: new("ord*")}}); err != nil {
+		t.Fatal(err)
+	}
+	shows(t, b.get(http.StatusOK, "/topic?name=orders"), "<dt>Protected by</dt><dd>ord*</dd>")
 }

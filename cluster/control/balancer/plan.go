@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/control/balance"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
@@ -272,7 +271,7 @@ func (b *Balancer) logStuck(p *plan) {
 
 // excludes reports whether balancer.exclude.topics covers a topic.
 func (s *situation) excludes(topic string) bool {
-	return slices.ContainsFunc(s.settings.ExcludeTopics, func(pattern string) bool { return configs.MatchesTopic(pattern, topic) })
+	return slices.ContainsFunc(s.settings.ExcludeTopics, func(pattern string) bool { return operations.MatchesTopic(pattern, topic) })
 }
 
 // blocked reports whether a reassignment has nothing left to copy, or only to lost replicas. It may then wait

@@ -59,7 +59,11 @@ type SettingRules interface {
 func (c *Controller) AlterConfigs(timeout time.Duration, alterations []ConfigAlteration, validateOnly bool, done func([]*protocol.Error)) {
 	changeEach(c, timeout, validateOnly,
 		func(image *metadata.MetadataImage) ([]*protocol.Error, []metadata.Record) {
-			return c.planConfigs(image, alterations)
+			results, records := c.planConfigs(image, alterations)
+			if topics := policy.Unprotected(image, records); len(topics) > 0 && !validateOnly { // other tools would not say so
+				c.log.Warn("a change of topic.policy.protected ends the protection of topics", "topics", topics)
+			}
+			return results, records
 		},
 		allFail(len(alterations)), done)
 }
@@ -159,7 +163,8 @@ func (c *Controller) applyChange(t metadata.ResourceType, settings map[string]st
 	return nil
 }
 
-// changeList appends the missing items to a comma-separated list, or removes items from it.
+// changeList appends the missing items to a comma-separated list, or removes items from it. It ignores the spaces around
+// an item, which DescribeConfigs does not show.
 func changeList(list string, change *ConfigChange) string {
 	var items []string
 	for item := range strings.SplitSeq(list, ",") {
@@ -168,12 +173,12 @@ func changeList(list string, change *ConfigChange) string {
 		}
 	}
 	for item := range strings.SplitSeq(change.Value, ",") {
-		at := slices.Index(items, item)
+		same := func(other string) bool { return strings.TrimSpace(other) == strings.TrimSpace(item) }
 		switch {
-		case change.Op == ConfigAppend && at < 0:
+		case change.Op == ConfigAppend && !slices.ContainsFunc(items, same):
 			items = append(items, item)
-		case change.Op == ConfigSubtract && at >= 0:
-			items = slices.Delete(items, at, at+1)
+		case change.Op == ConfigSubtract:
+			items = slices.DeleteFunc(items, same)
 		}
 	}
 	return strings.Join(items, ",")

@@ -78,7 +78,7 @@ var allowed = []rule{
 	// Settings, metadata and connections to other nodes.
 	{"cluster/configs", []string{"engine", "engine/objstore", "protocol/...", "security/acl", "security/certificates", "security/sasl"}},
 	{"cluster/metadata", []string{"protocol/...", "security/acl"}},
-	{"cluster/policy", []string{"cluster/configs", "cluster/metadata", "protocol"}},
+	{"cluster/policy", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations"}},
 	{"cluster/agreement", []string{"cluster/configs", "cluster/metadata", "engine", "protocol/operations"}},
 	{"cluster/peer/...", []string{"cluster/peer", "protocol", "security/sasl"}},
 	{"cluster/transport", []string{
