@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -164,6 +165,10 @@ func (v values) retention() retention.Limits {
 	return retention.Of(deciding)
 }
 
+func (v values) backup() configs.Protection {
+	return configs.ProtectionOf(v.own, strings.Contains(v.inherited[retention.Policy], "compact"))
+}
+
 // checkValues judges all restricted settings of a topic.
 func (r *rules) checkValues(topic string, v values) (err *protocol.Error) {
 	for _, key := range r.restricted {
@@ -177,12 +182,25 @@ func (r *rules) checkChangedValues(topic string, before, after values) (err *pro
 	if lowered := retention.Lowered(before.retention(), after.retention()); lowered != retention.All {
 		err = CheckUnprotected(r.image, topic, "get less retention: the change would delete "+lowered.Removes())
 	}
+	if r.endsBackup(before, after) {
+		err = cmp.Or(err, CheckUnprotected(r.image, topic, "lose its backup: the bucket gets only compacted topics, and tiered ones that upload"))
+	}
 	for _, key := range r.restricted {
 		if before.get(key) != after.get(key) {
 			err = cmp.Or(err, r.checkValue(topic, after, key))
 		}
 	}
 	return err
+}
+
+// endsBackup reports whether a change stops the new records of a topic from reaching the bucket.
+func (r *rules) endsBackup(before, after values) bool {
+	if before.backup() != configs.Protected || after.backup() == configs.Protected {
+		return false
+	}
+	brokers := r.image.Brokers()
+	controllerTiersIt := after.backup() == configs.Unprotected && slices.ContainsFunc(brokers, (*metadata.Broker).TiersAllTopics)
+	return !controllerTiersIt && slices.ContainsFunc(brokers, (*metadata.Broker).HasStore)
 }
 
 func (r *rules) checkValue(topic string, v values, key string) *protocol.Error {

@@ -46,6 +46,36 @@ func TestProtectionSaysWhatAPatternMatches(t *testing.T) {
 	u.run(exitOK, words("topic delete orders")...)
 }
 
+func TestProtectedTopicKeepsItsBackup(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	u.startOne()
+	for _, line := range []string{
+		"config set broker default log.retention.ms=-1", "topic create tiered -c remote.storage.enable=true -c cleanup.policy=delete",
+		"topic create free -c remote.storage.enable=true -c cleanup.policy=delete", "topic create table -c cleanup.policy=compact",
+		"config set broker default log.cleanup.policy=compact", "topic create heir",
+		"config set broker default topic.policy.protected=tiered,table,heir",
+	} {
+		u.run(exitOK, words(line)...)
+	}
+	for _, change := range []string{
+		"set topic tiered remote.log.copy.disable=true", "set topic table cleanup.policy=delete", "set topic table cleanup.policy=",
+		"set topic table cleanup.policy=delete remote.storage.enable=true remote.log.copy.disable=true",
+		"unset broker default log.cleanup.policy", "set broker 1 log.cleanup.policy=delete",
+	} {
+		u.contains(exitFailed, "config "+change+" --dry-run", "topic.policy.protected", "lose its backup")
+	}
+	u.run(exitFailed, words("config set topic tiered remote.log.copy.disable=true")...)
+	u.run(exitFailed, words("config set topic tiered remote.storage.enable=false remote.log.delete.on.disable=true")...)
+	u.run(exitOK, words("config set topic free remote.log.copy.disable=true")...)
+	u.run(exitOK, words("config set topic table cleanup.policy=delete remote.storage.enable=true")...)
+
+	withoutStore := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
+	withoutStore.run(exitOK, words("topic create table -c cleanup.policy=compact")...)
+	withoutStore.run(exitOK, words("config set broker default topic.policy.protected=table")...)
+	withoutStore.run(exitOK, words("config set topic table cleanup.policy=")...)
+}
+
 func TestPolicyRefusesADecommissionBeforeAnyChange(t *testing.T) {
 	t.Parallel()
 	c := startPolicyCluster(t)
