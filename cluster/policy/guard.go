@@ -18,6 +18,7 @@ import (
 type Guard struct {
 	rules
 	admitted map[metadata.ConfigResource]map[string]string // the settings that differ from the image's
+	original []inheritance                                 // with the image's settings
 	brokers  []inheritance                                 // with the admitted settings
 	replicas map[int32]int                                 // by broker; nil until it is needed
 }
@@ -27,10 +28,8 @@ func NewGuard(image *metadata.MetadataImage) *Guard {
 	if !InUse(image) {
 		return nil
 	}
-	return &Guard{
-		rules: rulesOf(image), admitted: map[metadata.ConfigResource]map[string]string{},
-		brokers: inheritances(image, image.Configs, image.Configs),
-	}
+	brokers := inheritances(image, image.Configs, image.Configs)
+	return &Guard{rules: rulesOf(image), admitted: map[metadata.ConfigResource]map[string]string{}, original: brokers, brokers: brokers}
 }
 
 // Admit judges the records that create or change one resource. It ignores the records of others.
@@ -72,7 +71,7 @@ func (g *Guard) settings(r metadata.ConfigResource) map[string]string {
 }
 
 func (g *Guard) admitTopic(r metadata.ConfigResource, after map[string]string, added []*metadata.PartitionRecord) (err *protocol.Error) {
-	_, exists := g.image.Topic(r.Name)
+	t, exists := g.image.Topic(r.Name)
 	var replicas []int32
 	if len(added) > 0 && !g.internal(r.Name) {
 		err = g.checkPartitions(r.Name, int(added[0].Index)+len(added))
@@ -85,7 +84,7 @@ func (g *Guard) admitTopic(r metadata.ConfigResource, after map[string]string, a
 	}
 	for _, b := range g.brokers {
 		if exists {
-			err = cmp.Or(err, g.checkChangedValues(r.Name, values{b.after, g.settings(r)}, values{b.after, after}))
+			err = cmp.Or(err, g.checkChangedValues(r.Name, values{b.after, g.settings(r)}, values{b.after, after}, g.inEmergency(t)))
 		} else {
 			err = cmp.Or(err, g.checkValues(r.Name, values{b.after, after}))
 		}
@@ -104,7 +103,7 @@ func (g *Guard) admitDefaults(r metadata.ConfigResource, after map[string]string
 		}
 		return g.settings(other)
 	})
-	judged := brokers
+	judged, emergency := brokers, g.anyEmergency()
 	if r.Name != "" { // a broker also keeps what the others keep, unless its own settings override theirs; see package agreement
 		judged = slices.Concat(brokers, inheritances(g.image, g.overriddenBy(g.settings(r)), g.overriddenBy(after)))
 	}
@@ -114,7 +113,7 @@ func (g *Guard) admitDefaults(r metadata.ConfigResource, after map[string]string
 		}
 		for t := range g.image.Topics() {
 			own := g.settings(metadata.TopicResource(t.Name))
-			if err := g.checkChangedValues(t.Name, values{b.before, own}, values{b.after, own}); err != nil {
+			if err := g.checkChangedValues(t.Name, values{b.before, own}, values{b.after, own}, emergency); err != nil {
 				return err
 			}
 		}

@@ -177,8 +177,8 @@ func (r *rules) checkValues(topic string, v values) (err *protocol.Error) {
 	return err
 }
 
-// checkChangedValues judges a change of the settings of a topic.
-func (r *rules) checkChangedValues(topic string, before, after values) (err *protocol.Error) {
+// checkChangedValues judges a change of the settings of a topic. In an emergency, min.insync.replicas may have any value.
+func (r *rules) checkChangedValues(topic string, before, after values, emergency bool) (err *protocol.Error) {
 	if lowered := retention.Lowered(before.retention(), after.retention()); lowered != retention.All {
 		err = CheckUnprotected(r.image, topic, "get less retention: the change would delete "+lowered.Removes())
 	}
@@ -186,7 +186,7 @@ func (r *rules) checkChangedValues(topic string, before, after values) (err *pro
 		err = cmp.Or(err, CheckUnprotected(r.image, topic, "lose its backup: the bucket gets only compacted topics, and tiered ones that upload"))
 	}
 	for _, key := range r.restricted {
-		if before.get(key) != after.get(key) {
+		if before.get(key) != after.get(key) && !(key == minISRKey && emergency) {
 			err = cmp.Or(err, r.checkValue(topic, after, key))
 		}
 	}

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/client"
 	"kserver/client/cli"
@@ -89,4 +92,32 @@ func TestPolicyRefusesADecommissionBeforeAnyChange(t *testing.T) {
 		c.contains(exitFailed, line, "topic.policy.min.replication.factor=3", "nothing was changed")
 	}
 	c.contains(exitOK, "topic describe __transaction_state", "replicas 3")
+}
+
+func TestPolicyYieldsWhileMinISRBlocksWrites(t *testing.T) {
+	t.Parallel()
+	c := startPolicyCluster(t)
+	const lower = "config set broker default min.insync.replicas=1"
+	for _, line := range []string{
+		"config set broker default min.insync.replicas=2", "topic create orders -p 1 -r 3",
+		"topic create own -p 1 -r 3 -c min.insync.replicas=2", "topic create single -p 1 -r 1", "partition reassign single --to 1",
+		"config set broker default topic.policy.allowed.configs=min.insync.replicas:2..,retention.ms:3600000..",
+	} {
+		c.run(exitOK, words(line)...)
+	}
+	c.contains(exitFailed, lower, "topic.policy.allowed.configs")
+	c.contains(exitFailed, "config set topic own min.insync.replicas=1", "topic.policy.allowed.configs")
+	c.kill(2)
+	c.kill(3)
+	c.eventually("the ISRs shrink", func(m kadm.Metadata) bool {
+		return len(m.Topics["orders"].Partitions[0].ISR) == 1 && len(m.Topics["own"].Partitions[0].ISR) == 1
+	})
+	c.contains(exitFailed, lower+" log.retention.ms=7", "retention.ms=7")
+	c.contains(exitFailed, "config set topic single min.insync.replicas=1", "topic.policy.allowed.configs")
+	c.run(exitOK, words(lower)...)
+	c.run(exitOK, words("config set topic own min.insync.replicas=1")...)
+	for topic := range strings.FieldsSeq("orders own") {
+		c.run(exitOK, "produce", topic, "-v", "a")
+	}
+	c.run(exitOK, words("config set broker default min.insync.replicas=2")...)
 }

@@ -279,3 +279,23 @@ func TestDamagedLeadersTakeTurns(t *testing.T) {
 	c.report(3, withholds(9, 20))
 	c.expect("t", "3 3 [2 3]")
 }
+
+func TestPolicyYieldsToAWaitingRepair(t *testing.T) {
+	c := newDamageCase(t, 2, 2, 3)
+	change := func(r metadata.ConfigResource, key, value string) *protocol.Error {
+		return c.AlterConfigs(t.Context(), []ConfigAlteration{{Resource: r, Changes: []ConfigChange{set(key, value)}}}, false)[0]
+	}
+	topic := metadata.TopicResource("t")
+	policy := change(metadata.BrokerResource(""), "topic.policy.allowed.configs", "min.insync.replicas:2..")
+	if err := change(topic, minISRKey, "2"); err != nil || policy != nil {
+		t.Fatal(err, policy)
+	}
+	if err := change(topic, minISRKey, "1"); err == nil {
+		t.Fatal("the policy yields although nothing is damaged")
+	}
+	c.report(2, damagedAt(5))
+	c.expectRepairs(map[int32]string{2: "min.insync.replicas is 2"})
+	if err := change(topic, minISRKey, "1"); err != nil {
+		t.Error(err)
+	}
+}
