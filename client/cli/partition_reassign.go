@@ -174,10 +174,10 @@ func reassignTo(ctx context.Context, s *session, l *layout, goals []move, dirs m
 		p := l.detail(m.topicPartition)
 		return slices.Equal(m.to, p.Replicas) && !l.isMoving(p) && len(d.misplaced(m, dirs)) == 0
 	})
+	if err := checkMinFactor(ctx, s.cluster, l, moves); err != nil {
+		return err
+	}
 	if o.dryRun {
-		if err := checkMinFactor(ctx, s.cluster, l, moves); err != nil {
-			return err
-		}
 		return s.out.showDryRun(planReassign(ctx, s.cluster, l, changed, dirs, d, minISR))
 	}
 	if l.hasStates {
@@ -238,7 +238,7 @@ func planReassign(
 		}
 	}
 	if len(moves) > 0 {
-		part.Add("to copy", "about "+byteSize(l.toCopy(moves, d)))
+		part.Add("to copy", l.toCopy(moves, d))
 		part.MarkVolatile()
 	}
 	return command.Plan{part}, nil

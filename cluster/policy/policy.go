@@ -13,11 +13,13 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/internal/retention"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 func shared(image *metadata.MetadataImage) map[string]string {
@@ -51,12 +53,28 @@ func patterns(image *metadata.MetadataImage) []string {
 
 // Protection returns the pattern that protects a topic, or "".
 func Protection(image *metadata.MetadataImage, topic string) string {
-	for _, pattern := range patterns(image) {
-		if configs.MatchesTopic(pattern, topic) {
-			return pattern
+	return operations.FirstMatch(patterns(image), topic)
+}
+
+// Unprotected returns the sorted topics that lose their protection with these records.
+func Unprotected(image *metadata.MetadataImage, records []metadata.Record) (topics []string) {
+	for _, r := range records {
+		change, ok := r.(*metadata.ConfigRecord)
+		if !ok || change.Resource != metadata.BrokerResource("") || change.Name != configs.PolicyProtected {
+			continue
+		}
+		before, after := patterns(image), []string(nil)
+		if change.Value != nil {
+			after = configs.PolicyValue[[]string](map[string]string{change.Name: *change.Value}, change.Name)
+		}
+		for t := range image.Topics() {
+			if operations.FirstMatch(before, t.Name) != "" && operations.FirstMatch(after, t.Name) == "" {
+				topics = append(topics, t.Name)
+			}
 		}
 	}
-	return ""
+	slices.Sort(topics)
+	return topics
 }
 
 // CheckUnprotected returns an error if a topic is protected. action completes "it cannot", as in "be deleted".
@@ -147,6 +165,10 @@ func (v values) retention() retention.Limits {
 	return retention.Of(deciding)
 }
 
+func (v values) backup() configs.Protection {
+	return configs.ProtectionOf(v.own, strings.Contains(v.inherited[retention.Policy], "compact"))
+}
+
 // checkValues judges all restricted settings of a topic.
 func (r *rules) checkValues(topic string, v values) (err *protocol.Error) {
 	for _, key := range r.restricted {
@@ -155,17 +177,30 @@ func (r *rules) checkValues(topic string, v values) (err *protocol.Error) {
 	return err
 }
 
-// checkChangedValues judges a change of the settings of a topic.
-func (r *rules) checkChangedValues(topic string, before, after values) (err *protocol.Error) {
+// checkChangedValues judges a change of the settings of a topic. In an emergency, min.insync.replicas may have any value.
+func (r *rules) checkChangedValues(topic string, before, after values, emergency bool) (err *protocol.Error) {
 	if lowered := retention.Lowered(before.retention(), after.retention()); lowered != retention.All {
 		err = CheckUnprotected(r.image, topic, "get less retention: the change would delete "+lowered.Removes())
 	}
+	if r.endsBackup(before, after) {
+		err = cmp.Or(err, CheckUnprotected(r.image, topic, "lose its backup: the bucket gets only compacted topics, and tiered ones that upload"))
+	}
 	for _, key := range r.restricted {
-		if before.get(key) != after.get(key) {
+		if before.get(key) != after.get(key) && !(key == minISRKey && emergency) {
 			err = cmp.Or(err, r.checkValue(topic, after, key))
 		}
 	}
 	return err
+}
+
+// endsBackup reports whether a change stops the new records of a topic from reaching the bucket.
+func (r *rules) endsBackup(before, after values) bool {
+	if before.backup() != configs.Protected || after.backup() == configs.Protected {
+		return false
+	}
+	brokers := r.image.Brokers()
+	controllerTiersIt := after.backup() == configs.Unprotected && slices.ContainsFunc(brokers, (*metadata.Broker).TiersAllTopics)
+	return !controllerTiersIt && slices.ContainsFunc(brokers, (*metadata.Broker).HasStore)
 }
 
 func (r *rules) checkValue(topic string, v values, key string) *protocol.Error {
@@ -211,7 +246,7 @@ func Outside(image *metadata.MetadataImage) (found []string) {
 	}
 	topics := slices.Collect(image.Topics())
 	for _, pattern := range patterns(image) {
-		if !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return configs.MatchesTopic(pattern, t.Name) }) {
+		if !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return operations.MatchesTopic(pattern, t.Name) }) {
 			note(violation("No topic matches %s in %s, where only * is a wildcard.", pattern, configs.PolicyProtected))
 		}
 	}
