@@ -34,6 +34,9 @@ func printPlan(w io.Writer, p command.Plan) error {
 		for _, loss := range part.Losses {
 			notes = append(notes, "Warning: "+loss.String())
 		}
+		if part.Undo != "" {
+			notes = append(notes, part.Undo)
+		}
 		for _, note := range notes {
 			if _, err := fmt.Fprintln(w, "  "+visible(note)); err != nil {
 				return err

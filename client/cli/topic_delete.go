@@ -38,6 +38,7 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 		if *dryRun {
 			return planTopicDelete(ctx, s, names, ifExists)
 		}
+		backups := s.cluster.backups(names...)
 		answers, err := s.cluster.adm.DeleteTopics(ctx, names...)
 		if err != nil {
 			return err
@@ -53,6 +54,9 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 				results = append(results, topicResult{Name: name, Done: "deleted"})
 				if loss := systemTopicLoss[name]; loss != "" {
 					s.out.note("warning: without %s, %s", name, loss)
+				}
+				if undo := backups.afterDeletion(name); undo != "" {
+					s.out.note("%s", undo)
 				}
 			}
 		}
@@ -97,6 +101,7 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		}
 		onDisk = newDisks(s.cluster.logDirs(ctx, partitions))
 	}
+	backups := s.cluster.backups(there...)
 	var plan command.Plan
 	var results []topicResult
 	for _, name := range names {
@@ -117,6 +122,7 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 			part.MarkVolatile()
 			part.Remove("size on disk", sizeOnDisk(details[name], onDisk))
 			part.MarkVolatile()
+			part.Undo = backups.afterDeletion(name)
 			if loss := systemTopicLoss[name]; loss != "" {
 				part.Note("Warning: without this topic, %s.", loss)
 			}

@@ -23,7 +23,8 @@ func newTopicDeleteRecordsCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete-records TOPIC --before POSITION",
 		Short: "Delete the records before an offset or a time",
-		Long:  "Delete the records before a position, and keep the topic. This cannot be undone. A position is:\n\n" + client.PositionHelp,
+		Long: "Delete the records before a position, and keep the topic. Only a backup can undo this: see kserver restore topic.\n" +
+			"A position is:\n\n" + client.PositionHelp,
 		Example: "  kserver topic delete-records orders --before @2024-05-31 --dry-run\n" +
 			"  kserver topic delete-records orders --before 1200 --partition 0\n  kserver topic delete-records orders --before end",
 		Args:              exactly("topic"),
@@ -81,7 +82,7 @@ func deleteRecords(ctx context.Context, s *session, topic string, partitions []i
 		}
 		offsets.AddOffset(topic, p, offset, -1)
 	}
-	done := "could be truncated"
+	done, undo := "could be truncated", s.cluster.backups(topic).afterTrim(topic)
 	var answers kadm.DeleteRecordsResponses
 	var failures tally
 	if !dryRun {
@@ -104,6 +105,9 @@ func deleteRecords(ctx context.Context, s *session, topic string, partitions []i
 	}
 	if len(part.Changes) == 0 {
 		return failures.err()
+	}
+	if loss.Records > 0 {
+		part.Undo = undo
 	}
 	if dryRun && loss.Records > 0 {
 		part.Losses = []command.Loss{loss}

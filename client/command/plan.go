@@ -20,6 +20,8 @@ type PlanPart struct {
 	Notes []string `json:"notes"`
 	// Losses count the records that become eligible for deletion.
 	Losses []Loss `json:"losses,omitempty"`
+	// Undo says how a backup can undo a deletion, or is "".
+	Undo string `json:"undo,omitempty"`
 	// Title is the heading in the text output. It combines Kind, Name and Done.
 	Title string `json:"-"`
 }

@@ -50,7 +50,7 @@ func (c *catalogue) uploads(src *Sources) func(*sink, *Tiering) {
 	expired := c.counter("tier_deleted_segments_total", "Remote segments deleted by retention or DeleteRecords. Kafka: RemoteDeleteRequestsPerSec.")
 	swept := c.counter("tier_swept_objects_total", "Objects deleted because no manifest names them: leftovers of failed uploads, and the data of topics that are no longer tiered.")
 	repairs := c.counter("tier_manifest_repairs_total", "Manifests that did not match the leader's log, by reason: diverged (an unclean election lost records that were uploaded), lost (the manifest was missing, damaged or incomplete, and was rebuilt).", "reason")
-	failures := c.counter("tier_errors_total", "Failed operations, which are retried. By operation: fence (a leader takes over the manifest), upload, retention, sweep, follow (a follower reads the manifest), snapshot (of a compacted partition or the group offsets). Kafka: RemoteCopyErrorsPerSec, RemoteDeleteErrorsPerSec.", "operation")
+	failures := c.counter("tier_errors_total", "Failed operations, which are retried. By operation: fence (a leader takes over the manifest), upload, retention, sweep, follow (a follower reads the manifest), snapshot (of a compacted partition or the group offsets), merge (of small segments). Kafka: RemoteCopyErrorsPerSec, RemoteDeleteErrorsPerSec.", "operation")
 	held := c.counter("tier_recovery_point_hold_seconds_total", "Time for which recovery points have delayed acknowledgements.")
 	perPartition := c.tieredPartitions()
 	return func(s *sink, t *Tiering) {

@@ -11,6 +11,7 @@
 //	leader    fence.go      read the manifest, compare it with the log, and write it with this epoch
 //	          retention.go  raise the log start, write the manifest, then delete the objects
 //	          upload.go     write the records, then the index, then the manifest
+//	          merge.go      replace small segments in which no recovery point ends by one
 //	          sweep.go      delete the objects that the manifest does not name
 //	follower  follower.go   read the manifest, and tell the log what it may delete
 //	compacted snapshot.go   write the parts of a pinned log that differ, then the head
@@ -18,6 +19,7 @@
 //	broker    point_take.go lead all brokers through the rounds of a recovery point
 //	          point_cut.go  hold and pin the partitions in those rounds
 //	          point.go      add the uploaded partitions to the pending point, and publish it
+//	          point_history.go keep the older points, and say what they need
 //	          point_inherit.go finish the share of an earlier leader
 //	          point_status.go  report a point that is overdue
 //
@@ -38,7 +40,8 @@
 // Each leader then uploads its pin, so that a remote segment or a snapshot ends exactly there, and adds that mark to the pending
 // point in the bucket. The point is published when it has all marks, even if leaders change meanwhile (point_inherit.go). It
 // is given up if a pin yields to producers (engine.Pinned).
-// Leaders delete no segment and no snapshot of the published or the pending point, or of an unfinished backup.Copy.
+// Leaders delete no segment and no snapshot that a point needs: the pending one, the published one, one of their history, or that
+// of an unfinished backup.Copy. Brokers of release 0.6 give the history up before they delete anything (backup/history.go).
 // While no points are taken, they upload by their own deadlines, so that one offline partition does not stop the backup of the others.
 //
 // # Why no record is lost
@@ -61,7 +64,7 @@
 //   - After an unclean election, the leader cuts the manifest back to its own log. A leader with an empty
 //     log continues at the manifest's end instead. A lost manifest is rebuilt from the indexes (rebuild.go).
 //   - Segments that leave the manifest because of an unclean election, or because the manifest itself
-//     was lost, stay in the bucket for the grace period. So does a snapshot whose records the log lacks.
+//     was lost, stay in the bucket for the grace period, and until the points of that time have expired. So does a snapshot whose records the log lacks.
 //
 // # Transactions
 //

@@ -153,6 +153,7 @@ type planPage struct {
 	NeedsCA     bool   // the command uses TLS, and names no CA
 	Values      []link // the input, resubmitted as hidden fields
 	Problem     string // why the plan cannot be executed now
+	Undoable    bool   // a backup can undo the change
 	Type        string // text that the user must type to confirm
 	Mistyped    bool
 	Secret      string // the label of a secret to ask for
@@ -166,6 +167,7 @@ type planPart struct {
 	More   int // number of omitted rows
 	Notes  []string
 	Losses []command.Loss
+	Undo   string
 }
 
 type planRow struct{ What, Note, Before, After string }
@@ -176,7 +178,7 @@ const maxPlanRows = 100
 func planParts(plan command.Plan) (parts []planPart) {
 	for _, p := range plan {
 		title := strings.ToUpper(p.Title[:1]) + p.Title[1:] // the first word is not user input, so it is ASCII
-		part := planPart{Title: title, Notes: p.Notes, Losses: p.Losses, More: max(0, len(p.Changes)-maxPlanRows)}
+		part := planPart{Title: title, Notes: p.Notes, Losses: p.Losses, Undo: p.Undo, More: max(0, len(p.Changes)-maxPlanRows)}
 		for _, c := range p.Changes[:min(len(p.Changes), maxPlanRows)] {
 			row := planRow{What: c.What, Note: c.Note}
 			row.Before, row.After = c.Values()
@@ -389,6 +391,7 @@ func (f *form) propose(v *visit, in input) error {
 	}
 	if f.final {
 		page.Type = in.get(f.subject)
+		page.Undoable = slices.ContainsFunc(plan, func(p command.PlanPart) bool { return p.Undo != "" })
 	}
 	if err != nil {
 		page.Problem = errorMessage(err)

@@ -44,12 +44,6 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 	if err := r.loadSource(ctx, m, c, live, report); err != nil {
 		return report, err
 	}
-	for i, s := range source.Stored {
-		if s != nil && s.Missed > 0 {
-			report.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point, so neither topic has them",
-				i, s.End, s.End+s.Missed-1)
-		}
-	}
 	t := source.copiedAs(c)
 	if report.Topics = []*Topic{t}; r.DryRun {
 		return report, nil
@@ -181,7 +175,7 @@ func (r *Restorer) loadSource(ctx context.Context, m *backup.Metadata, c *backup
 	if err == nil && !live && t.point == nil {
 		_, err = r.awaitDeletion(ctx, t, report)
 	}
-	switch r.findOlder(ctx, m, report); {
+	switch r.compareWithPoints(ctx, m, report); {
 	case errors.Is(err, backup.ErrIncomplete):
 		return fmt.Errorf("%w, which works only for a deleted topic and without --as", err)
 	case err != nil:

@@ -134,6 +134,32 @@ func (r *Report) findOlder(points *backup.Points) {
 	}
 }
 
+// warnOfMissed names the offsets of a topic that are deleted and newer than its point, and the later point that has most of them.
+func (r *Report) warnOfMissed(t *Topic, points *backup.Points) {
+	var best *backup.Point
+	var most int64
+	for point := range points.Kept() {
+		var n int64
+		for i, s := range t.Stored {
+			if m := point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)}); s != nil {
+				n += max(0, min(m.End, s.End+s.Missed)-max(m.Start, s.End))
+			}
+		}
+		if n > most {
+			best, most = point, n
+		}
+	}
+	for i, s := range t.Stored {
+		if s != nil && s.Missed > 0 {
+			r.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point, so neither topic has them",
+				i, s.End, s.End+s.Missed-1)
+		}
+	}
+	if best != nil {
+		r.warnf("a later recovery point has %d of those records: --at %s", most, operations.PointTime(best.Taken))
+	}
+}
+
 // withOffsets returns the topics, and __consumer_offsets if the backup has it.
 func withOffsets(topics []*Topic, m *backup.Metadata) []*Topic {
 	if t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic); ok {
@@ -214,11 +240,12 @@ func (r *Report) fitRetention(m *backup.Metadata) {
 	}
 }
 
-// findOlder is Report.findOlder for a restore that does not depend on the points.
-func (r *Restorer) findOlder(ctx context.Context, m *backup.Metadata, report *Report) {
+// compareWithPoints says which other points have records that the report's only topic lacks.
+func (r *Restorer) compareWithPoints(ctx context.Context, m *backup.Metadata, report *Report) {
 	points, err := r.loadAllPoints(ctx, m)
 	if err := cmp.Or(err, points.Damage); err != nil {
-		report.warnf("older recovery points may have more records: %v", err)
+		report.warnf("other recovery points may have more records: %v", err)
 	}
 	report.findOlder(points)
+	report.warnOfMissed(report.Topics[0], points)
 }

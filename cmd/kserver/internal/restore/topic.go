@@ -44,7 +44,7 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 	if !slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil }) {
 		return nil, fmt.Errorf("the bucket has no records of the topic %s", t.Name)
 	}
-	r.findOlder(ctx, m, report)
+	r.compareWithPoints(ctx, m, report)
 	if err := checkNames(report.Topics, existing); err != nil {
 		return nil, fmt.Errorf("%w\nor keep that topic, and restore the deleted one beside it with --as NAME", err)
 	}

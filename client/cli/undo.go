@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/internal/retention"
+	"kserver/protocol/operations"
+)
+
+// backups says how the bucket can undo a deletion in some topics. It must be read before that deletion.
+type backups struct {
+	point *operations.RecoveryPoint // nil if the cluster has no bucket, or has not said
+	// kept has the topics whose records reach the bucket. unknown is true if there may be others.
+	kept    []string
+	unknown bool
+}
+
+// maxBackupChecks bounds the topics whose settings backups reads.
+const maxBackupChecks = 20
+
+// backups never fails: what it cannot find out is unknown.
+func (cc *clusterClient) backups(topics ...string) (b backups) {
+	ctx, cancel := cc.optional(cc.signals)
+	defer cancel()
+	status, err := client.DescribeStatus(ctx, cc.cl)
+	switch {
+	case errors.Is(err, client.ErrUnsupported), err == nil && !status.Reduced && status.Health.Backup == nil:
+		return b
+	case err != nil || status.Reduced || status.Health.Backup.RecoveryPoint == nil:
+		return backups{unknown: true}
+	}
+	b.point, b.unknown = status.Health.Backup.RecoveryPoint, len(topics) > maxBackupChecks
+	for _, topic := range topics[:min(len(topics), maxBackupChecks)] {
+		entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
+		values := configValues(entries)
+		tiered := values["remote.storage.enable"] == "true" && values["remote.log.copy.disable"] != "true"
+		if b.unknown = b.unknown || err != nil; tiered || strings.Contains(values[retention.Policy], "compact") {
+			b.kept = append(b.kept, topic)
+		}
+	}
+	return b
+}
+
+// afterDeletion names the way back from the deletion of a topic, or returns "".
+func (b backups) afterDeletion(topic string) string {
+	if !slices.Contains(b.kept, topic) {
+		return ""
+	}
+	return fmt.Sprintf("To undo this, run kserver restore topic %s within remote.log.delete.grace.ms.", topic)
+}
+
+// afterTrim names the way back from a deletion of a topic's records, or returns "".
+func (b backups) afterTrim(topic string) string {
+	if !slices.Contains(b.kept, topic) || b.point.Taken.IsZero() {
+		return ""
+	}
+	age, kept := time.Duration(b.point.AgeMs)*time.Millisecond, time.Duration(b.point.RetentionMs)*time.Millisecond
+	when := "at once, before the next recovery point"
+	if kept > age {
+		when = "before " + b.point.Taken.Add(kept).UTC().Format(time.RFC3339)
+	}
+	return fmt.Sprintf("The backup has the records up to %v ago. To get them back, run kserver restore topic %s --as NAME --at %s %s.",
+		age.Round(time.Second), topic, operations.PointTime(b.point.Taken), when)
+}
+
+// noteTrims prints the way back for each topic that has one, and returns what to say of the others, or "".
+func (s *session) noteTrims(topics []string) (others string) {
+	b := s.cluster.backups(slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return topic == "" })...)
+	without := 0
+	for _, topic := range topics {
+		if undo := b.afterTrim(topic); undo != "" {
+			s.out.note("%s", undo)
+		} else {
+			without++
+		}
+	}
+	switch {
+	case without == 0:
+		return ""
+	case b.unknown:
+		return "Only a backup can undo this. "
+	case without < len(topics):
+		return "For the other topics, this cannot be undone. "
+	}
+	return "This cannot be undone. "
+}
