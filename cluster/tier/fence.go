@@ -107,7 +107,11 @@ func (l *leader) identicalPrefix(m *manifest.Manifest) (*manifest.Manifest, erro
 		if err != nil {
 			return nil, err
 		}
-		if same, err := l.hasChunk(x.Chunks[len(x.Chunks)-1], last.End); err != nil || same {
+		c, err := l.localPart(last, x.Chunks[len(x.Chunks)-1])
+		if err != nil {
+			return nil, err
+		}
+		if same, err := l.hasChunk(c, last.End); err != nil || same {
 			return m, err
 		}
 		if m, err = l.sharedPrefix(m, last.Base); err != nil {
@@ -116,11 +120,19 @@ func (l *leader) identicalPrefix(m *manifest.Manifest) (*manifest.Manifest, erro
 	}
 }
 
-// hasChunk reports whether the log has, or has had, the records of a chunk that ends at offset end.
-func (l *leader) hasChunk(c manifest.Chunk, end int64) (bool, error) {
-	if c.Base < l.log.LocalLogStartOffset() {
-		return true, nil // local records are deleted only after they are uploaded
+// localPart returns a chunk of a segment without the batches below the local log start, which were deleted only after their upload.
+func (l *leader) localPart(s manifest.Segment, c manifest.Chunk) (manifest.Chunk, error) {
+	start := l.log.LocalLogStartOffset()
+	if c.Base >= start {
+		return c, nil
 	}
+	batches, err := manifest.LoadChunk(l.ctx, l.m.cfg.Store, l.p.id, s, c)
+	size, _ := batchesBelow(batches, start)
+	return manifest.Chunk{Base: start, Size: int32(len(batches) - size), CRC: manifest.UpdateCRC(0, batches[size:])}, err
+}
+
+// hasChunk reports whether the log has the records of a chunk that ends at offset end.
+func (l *leader) hasChunk(c manifest.Chunk, end int64) (bool, error) {
 	var crc uint32
 	for next, left := c.Base, int(c.Size); left > 0 && next < end; {
 		rest, err := l.log.ReadBatches(next, left)

@@ -111,3 +111,23 @@ func TestOldDiskContinuesInsideAMergedSegment(t *testing.T) {
 	c.run(3 * interval)
 	c.expectRemote(want)
 }
+
+// Two copies of a cluster give the same leader epoch to different records.
+func TestClaimReplacesTheOtherRecordsOfAMergedSegment(t *testing.T) {
+	c, b := newMergeWorld(t)
+	want := b.segments(3)
+	c.run(3 * interval)
+	old := b.disk.Kill()
+	b.segments(minPieces - 3)
+	c.run(3 * interval)
+	b.Close(func() {})
+
+	c.store.SetOutage(objstoretest.ErrInjected)
+	b = c.brokerOn(1, old)
+	c.host(b, "t", topicID, 0)
+	want = append(want, b.segments(minPieces)...)
+	c.generation++
+	c.store.SetOutage(nil)
+	c.run(time.Minute)
+	c.expectRemote(want)
+}

@@ -71,7 +71,7 @@ func (p *points) warnOfLosses(known, stored *backup.Points) {
 		return
 	}
 	if newest := known.History[len(known.History)-1]; p.now().Sub(newest.Taken) < p.retention()/2 {
-		p.m.cfg.Logger.Warn("the older recovery points were given up: a broker runs an earlier release, or the bucket was claimed",
+		p.m.cfg.Logger.Warn("the older recovery points were given up: a broker runs an earlier release, or the bucket was claimed or restored",
 			"points", len(known.History))
 	}
 }

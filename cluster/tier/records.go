@@ -125,3 +125,11 @@ func (r *records) ReadAt(p []byte, position int64) (n int, _ error) {
 	}
 	return n, nil
 }
+
+// batchesBelow returns the size of the first batches, which end at or before an offset, and the leader epoch of the last of them.
+func batchesBelow(batches []byte, offset int64) (size int, lastEpoch int32) {
+	for b, rest, err := recordbatch.Next(batches); err == nil && b.NextOffset() <= offset; b, rest, err = recordbatch.Next(rest) {
+		size, lastEpoch = size+len(b), b.PartitionLeaderEpoch()
+	}
+	return size, lastEpoch
+}

@@ -44,6 +44,24 @@ func LoadIndex(ctx context.Context, store objstore.Store, p Partition, s Segment
 	return x, err
 }
 
+// LoadChunk reads the records of a segment's chunk, and verifies them.
+func LoadChunk(ctx context.Context, store objstore.Store, p Partition, s Segment, c Chunk) ([]byte, error) {
+	key := p.LogKey(s)
+	body, _, err := store.Get(ctx, key, c.Position, int64(c.Size))
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	b, err := io.ReadAll(io.LimitReader(body, int64(c.Size)))
+	if err == nil {
+		err = c.Verify(b)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", key, err)
+	}
+	return b, nil
+}
+
 // LoadSegment makes the entry of the named segment from its index, for rebuilding a manifest.
 func LoadSegment(ctx context.Context, store objstore.Store, p Partition, name string) (Segment, error) {
 	_, s, err := loadNamed(ctx, store, p, name)
