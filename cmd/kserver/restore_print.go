@@ -10,9 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"kserver/client/cli"
-	"kserver/cluster/tier/backup"
 	"kserver/cmd/kserver/internal/restore"
-	"kserver/protocol/operations"
 )
 
 func printBucket(out *strings.Builder, r *restore.Report) error {
@@ -60,7 +58,7 @@ func printPoints(out *strings.Builder, r *restore.Report) error {
 			}
 		}
 		age := time.Since(point.Taken).Round(time.Second)
-		rows = append(rows, []string{operations.PointTime(point.Taken), age.String(), fmt.Sprint(count), firstOf(deleted)})
+		rows = append(rows, []string{restore.PointTime(point.Taken), age.String(), fmt.Sprint(count), firstOf(deleted)})
 	}
 	return cli.Table(out, "POINT AGE COUNT DELETED-BEFORE-THE-NEXT", rows)
 }
@@ -72,7 +70,7 @@ func printOlder(out *strings.Builder, r *restore.Report) {
 	var older []string
 	for _, t := range r.Topics {
 		if o := t.Older; o != nil {
-			older = append(older, fmt.Sprintf("%s %d (--at %s)", cmp.Or(t.CopyOf, t.Name), o.Offsets, operations.PointTime(o.Taken)))
+			older = append(older, fmt.Sprintf("%s %d (--at %s)", cmp.Or(t.CopyOf, t.Name), o.Offsets, restore.PointTime(o.Taken)))
 		}
 	}
 	if len(older) > 0 {
@@ -83,7 +81,7 @@ func printOlder(out *strings.Builder, r *restore.Report) {
 // printPoint says to which time a restore of the cluster returns, and what it leaves out.
 func printPoint(out *strings.Builder, r *restore.Report) {
 	if !r.RecoveryPoint.IsZero() {
-		fmt.Fprintf(out, "Recovery point: %s, %v ago.\n", operations.PointTime(r.RecoveryPoint),
+		fmt.Fprintf(out, "Recovery point: %s, %v ago.\n", restore.PointTime(r.RecoveryPoint),
 			time.Since(r.RecoveryPoint).Round(time.Second))
 	} else if !r.OffsetsAsOf.IsZero() {
 		fmt.Fprintf(out, "The group offsets are those of %s.\n", moment(r.OffsetsAsOf))
@@ -113,7 +111,7 @@ func printDropped(out *strings.Builder, r *restore.Report) {
 	if len(dropped) > 0 {
 		fmt.Fprintf(out, "Deleted records that the recovery point still has: %s.\n", firstOf(dropped))
 		fmt.Fprintf(out, "While it is kept, kserver restore topic TOPIC --as NAME --at %s brings them back.\n",
-			operations.PointTime(r.RecoveryPoint))
+			restore.PointTime(r.RecoveryPoint))
 	}
 }
 
@@ -212,12 +210,12 @@ func storedRow(t *restore.Topic) []string {
 	var bytes, count int64
 	var until time.Time
 	var starts, ends []string
-	for _, s := range t.Stored {
-		s = cmp.Or(s, &backup.Stored{})
-		if starts, ends = append(starts, fmt.Sprint(s.Start)), append(ends, fmt.Sprint(s.End)); s.End == 0 {
+	for i, s := range t.Stored {
+		start, end := t.Start(int32(i)), t.End(int32(i))
+		if starts, ends = append(starts, fmt.Sprint(start)), append(ends, fmt.Sprint(end)); end == 0 {
 			continue
 		}
-		count += s.End - s.Start
+		count += end - start
 		if kind = "tiered"; s.Snapshot {
 			kind = "snapshot"
 		}

@@ -117,8 +117,8 @@ func (r *Report) findOlder(points *backup.Points) {
 	kept := slices.Collect(points.Kept())
 	for _, t := range r.Topics {
 		restored := make([]operations.Mark, len(t.Stored))
-		for i, s := range t.Stored {
-			restored[i].Start = cmp.Or(s, &backup.Stored{}).Start
+		for i := range restored {
+			restored[i].Start = t.Start(int32(i))
 		}
 		next, largest := restored, int64(0)
 		for _, point := range slices.Backward(kept) {

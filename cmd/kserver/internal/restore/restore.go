@@ -24,6 +24,9 @@ import (
 // RetentionHold is how long retention.ms spares the restored records.
 const RetentionHold = operations.RetentionHold
 
+// PointTime is operations.PointTime.
+func PointTime(taken time.Time) string { return operations.PointTime(taken) }
+
 // Restorer connects a bucket and a cluster.
 type Restorer struct {
 	Store  objstore.Store
@@ -125,6 +128,14 @@ func (t *Topic) Dropped() (n int64) {
 		}
 	}
 	return n
+}
+
+// Start returns the first offset of a partition after a restore.
+func (t *Topic) Start(partition int32) int64 {
+	if s := t.Stored[partition]; s != nil {
+		return s.Start
+	}
+	return 0
 }
 
 // End returns the offset at which a partition continues after a restore.
