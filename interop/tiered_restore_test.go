@@ -79,31 +79,57 @@ func withOldHeartbeat(owner []byte) []byte {
 	return regexp.MustCompile(`"heartbeat":"\d+`).ReplaceAll(owner, []byte(`"heartbeat":"2000`))
 }
 
-// skipWatch applies withOldHeartbeat to the bucket, whose cluster must have stopped.
-func (u *restoreUser) skipWatch() {
-	root, home := *u.store, u.t.TempDir()
+// mc runs a command of MinIO's client on a key of the bucket.
+func (u *restoreUser) mc(command, key string, input []byte) []byte {
+	root := *u.store
 	root.User = url.UserPassword(s3AccessKey, s3SecretKey)
-	mc := func(command string, input []byte) []byte {
-		cmd := exec.CommandContext(u.t.Context(), "mc", "--quiet", command, "test/"+s3Bucket+"/cluster/owner")
-		cmd.Env = []string{"HOME=" + home, "MC_HOST_test=" + root.String(), "MC_UPDATE=off"}
-		cmd.Stdin, cmd.Stderr = bytes.NewReader(input), u.t.Output()
-		out, err := cmd.Output()
-		if err != nil {
-			u.t.Fatalf("mc %s: %v\n%s", command, err, out)
-		}
-		return out
+	cmd := exec.CommandContext(u.t.Context(), "mc", "--quiet", command, "test/"+s3Bucket+"/cluster/"+key)
+	cmd.Env = []string{"HOME=" + filepath.Dir(u.config), "MC_HOST_test=" + root.String(), "MC_UPDATE=off"}
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), u.t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		u.t.Fatalf("mc %s: %v\n%s", command, err, out)
 	}
-	mc("pipe", withOldHeartbeat(mc("cat", nil)))
+	return out
 }
+
+// skipWatch applies withOldHeartbeat to the bucket, whose cluster must have stopped.
+func (u *restoreUser) skipWatch() { u.mc("pipe", "owner", withOldHeartbeat(u.mc("cat", "owner", nil))) }
 
 // restoreReport is a part of the JSON output of kserver restore.
 type restoreReport struct {
 	RecoveryPoint time.Time `json:"recoveryPoint"`
 	NewerRecords  int64     `json:"newerRecords"`
 	Topics        []struct {
-		Name   string
-		Stored []struct{ End, Newer int64 }
+		Name, ID string
+		Stored   []struct{ End, Newer int64 }
 	}
+	Points []listedPoint
+}
+
+// listedPoint is a recovery point in a restoreReport.
+type listedPoint struct {
+	Taken  time.Time
+	Topics []struct {
+		Name         string
+		Starts, Ends []int64
+	}
+}
+
+// at returns the flag that selects the point.
+func (p listedPoint) at() string { return " --at " + p.Taken.Format(time.RFC3339Nano) }
+
+func (p listedPoint) is(other listedPoint) bool { return p.Taken.Equal(other.Taken) }
+
+// idOf returns the id of a topic, which names its objects.
+func (r restoreReport) idOf(t *testing.T, topic string) string {
+	for _, listed := range r.Topics {
+		if listed.Name == topic {
+			return listed.ID
+		}
+	}
+	t.Fatalf("the bucket has no topic %s", topic)
+	return ""
 }
 
 func parseRestoreReport(t *testing.T, out string) (report restoreReport) {
