@@ -53,6 +53,9 @@ func TestTieredUpgrade(t *testing.T) {
 				b.switchTo(suite.spec.Binary)
 				b.commit("late")
 				awaitRecoveryPoint(t, b.run)
+				if points := b.list().Points; len(points) != 1 {
+					t.Errorf("the bucket has %d points, although nobody has asked for a history", len(points))
+				}
 				b.loseAndRestore(true)
 			})
 			if !hasCheckpoints {
@@ -69,8 +72,44 @@ func TestTieredUpgrade(t *testing.T) {
 				awaitBackup(b)
 				b.loseAndRestore(hasPoints)
 			})
+			if release.atLeast(t, firstWithLinks) {
+				t.Run("mixed", func(t *testing.T) { testHistoryBesideRelease(t, old) })
+			}
 		})
 	}
+}
+
+// testHistoryBesideRelease lets each node in turn run a release that keeps no history. As the leader of a topic, it deletes
+// the segments that only older points need. Those points must no longer be listed then.
+func testHistoryBesideRelease(t *testing.T, old string) {
+	b := newEarlierBucket(t, suite.spec.Binary)
+	for _, node := range b.nodes {
+		topic := fmt.Sprint("trimmed", node.ID())
+		b.run("", "topic create "+topic+" -p 3 -r 1 -c remote.storage.enable=true") // each node leads one partition
+		for p := range 3 {
+			b.run("trimmed\n", fmt.Sprintf("produce %s --partition %d", topic, p))
+		}
+		awaitRecoveryPoint(t, b.run)
+		before := b.list()
+		segments := filepath.Join(b.dir, "topics", before.idOf(t, topic), "*/*.log")
+		b.run("", "topic delete-records "+topic+" --before 1")
+		awaitRecoveryPoint(t, b.run)
+		awaitRecoveryPoint(t, b.run)
+		b.run("", "restore topic "+topic+" --as kept-"+topic+before.Points[len(before.Points)-1].at())
+
+		b.restart(node, old)
+		eventually(t, "the deletion of the segments", func() error {
+			if left, err := filepath.Glob(segments); err != nil || len(left) > 0 {
+				return fmt.Errorf("the bucket has %v: %v", left, err)
+			}
+			return nil
+		})
+		b.run("", "restore verify")
+		b.restart(node, suite.spec.Binary)
+		b.run("", "restore verify")
+	}
+	awaitRecoveryPoint(t, b.run)
+	b.loseAndRestore(true)
 }
 
 // earlierBucket is a bucket that an earlier release has created, with the cluster that owns it now.
@@ -214,16 +253,24 @@ func (b *earlierBucket) awaitCheckpoint(binary string) {
 
 func (b *earlierBucket) switchTo(binary string) {
 	for _, node := range b.nodes {
-		if err := node.Terminate(); err != nil {
-			b.t.Fatal(err)
-		}
-		node.SetBinary(binary)
-		if err := node.Run(testContext(b.t)); err != nil {
-			b.t.Fatal(err)
-		}
-		b.run("", "cluster health --wait --timeout 2m")
+		b.restart(node, binary)
 		b.extend()
 	}
+}
+
+func (b *earlierBucket) restart(node *broker.Broker, binary string) {
+	if err := node.Terminate(); err != nil {
+		b.t.Fatal(err)
+	}
+	node.SetBinary(binary)
+	if err := node.Run(testContext(b.t)); err != nil {
+		b.t.Fatal(err)
+	}
+	b.run("", "cluster health --wait --timeout 2m")
+}
+
+func (b *earlierBucket) list() restoreReport {
+	return parseRestoreReport(b.t, b.run("", "restore list -o json"))
 }
 
 // loseAndRestore replaces the cluster with a restored one. That must have all records and offsets, and extend the bucket.
