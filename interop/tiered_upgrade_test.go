@@ -92,7 +92,9 @@ func testHistoryBesideRelease(t *testing.T, old string) {
 		awaitRecoveryPoint(t, b.run)
 		before := b.list()
 		segments := filepath.Join(b.dir, "topics", before.idOf(t, topic), "*/*.log")
-		b.run("", "topic delete-records "+topic+" --before 1")
+		for p := range 3 {
+			b.run("", fmt.Sprintf("topic delete-records %s --partition %d --before 1", topic, p))
+		}
 		awaitRecoveryPoint(t, b.run)
 		awaitRecoveryPoint(t, b.run)
 		b.run("", "restore topic "+topic+" --as kept-"+topic+before.Points[len(before.Points)-1].at())

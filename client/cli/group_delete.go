@@ -108,6 +108,8 @@ func planGroupDelete(ctx context.Context, cc *clusterClient, names []string) (co
 		}
 		if len(commits) > 0 {
 			part.Note("Consumers that join the group later start according to their auto.offset.reset.")
+			part.Undo = "To be able to undo this, first save the output of kserver group reset-offsets " + command.Quote(visible(name)) +
+				" --all-topics --to-current --export."
 		}
 		plan = append(plan, part)
 	}

@@ -180,6 +180,7 @@ func noteUndo(out *output, group string, old client.Offsets) {
 			fmt.Fprintf(&csv, "\n%s,%d,%d", scope.topic, partition, old[scope.topic][partition])
 		}
 	}
-	out.note("to undo, save the next lines as a file, and give it to kserver group reset-offsets %s --execute --from-file%s",
+	out.note("to undo this for the topics that you may describe, save the next lines as a file, and give it to "+
+		"kserver group reset-offsets %s --execute --from-file%s",
 		command.Quote(visible(group)), &csv)
 }

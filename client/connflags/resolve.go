@@ -58,8 +58,10 @@ func (c *Flags) checkAddressKeys() {
 	for _, key := range slices.Sorted(maps.Keys(c.loaded.AddressKeys)) {
 		why := c.file + " has " + key + ", but no address in bootstrap.servers"
 		c.doubtDefault(why)
-		if meant := addresses(strings.Split(c.loaded.AddressKeys[key], ",")); c.envBootstrap && len(meant) > 0 && !c.usesAny(meant) {
-			c.conflict = client.Usagef("%s, and %s names other brokers (%s): name the cluster with -b", why, EnvBootstrap, c.Where())
+		meant := addresses(strings.Split(c.loaded.AddressKeys[key], ","))
+		leftEmpty := key == "bootstrap.servers" // any other key without a value may be followed by a YAML list
+		if c.envBootstrap && !leftEmpty && !c.usesAny(meant) {
+			c.conflict = client.Usagef("%s, and %s may name another cluster (%s): name the cluster with -b", why, EnvBootstrap, c.Where())
 		}
 	}
 }

@@ -6,8 +6,9 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// An emergency is a partition with fewer intact replicas in sync than min.insync.replicas. It rejects writes, or the repair of its
-// damaged replica waits. The remedy is a lower value, for its topic or as the brokers' default, so the policy must allow that.
+// An emergency is a partition with fewer intact replicas in sync than min.insync.replicas, and than any value that the policy allows.
+// It rejects writes, or the repair of its damaged replica waits. The remedy is a lower value, for its topic or as the brokers' default,
+// so the policy must allow that.
 
 const minISRKey = "min.insync.replicas"
 
@@ -25,17 +26,27 @@ func (g *Guard) inEmergency(t *metadata.Topic) bool {
 				intact++
 			}
 		}
-		if intact < min(minISR, len(p.Target())) {
+		lowerValueHelps := p.Leader != metadata.NoLeader && intact > 0 && intact < min(minISR, len(p.Target()))
+		if lowerValueHelps && !g.allowsMinISRUpTo(intact) {
 			return true
 		}
 	}
 	return false
 }
 
-// anyEmergency reports whether any topic is in an emergency.
+func (g *Guard) allowsMinISRUpTo(limit int) bool {
+	for n := 1; n <= limit; n++ {
+		if g.allowed.Has(minISRKey, strconv.Itoa(n)) {
+			return true
+		}
+	}
+	return false
+}
+
+// anyEmergency reports whether a topic that inherits min.insync.replicas is in an emergency.
 func (g *Guard) anyEmergency() bool {
 	for t := range g.image.Topics() {
-		if g.inEmergency(t) {
+		if _, own := t.Configs[minISRKey]; !own && g.inEmergency(t) {
 			return true
 		}
 	}

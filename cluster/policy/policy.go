@@ -183,7 +183,7 @@ func (r *rules) checkChangedValues(topic string, before, after values, emergency
 		err = CheckUnprotected(r.image, topic, "get less retention: the change would delete "+lowered.Removes())
 	}
 	if r.endsBackup(before, after) {
-		err = cmp.Or(err, CheckUnprotected(r.image, topic, "lose its backup: the bucket gets only compacted topics, and tiered ones that upload"))
+		err = cmp.Or(err, CheckUnprotected(r.image, topic, "lose its backup: it must stay compacted, or upload with remote.storage.enable=true"))
 	}
 	for _, key := range r.restricted {
 		if before.get(key) != after.get(key) && !(key == minISRKey && emergency) {
@@ -193,14 +193,11 @@ func (r *rules) checkChangedValues(topic string, before, after values, emergency
 	return err
 }
 
-// endsBackup reports whether a change stops the new records of a topic from reaching the bucket.
+// endsBackup reports whether a change stops the new records of a topic from reaching the bucket. It does not count on
+// log.remote.storage.enable: the controller cannot tier every topic.
 func (r *rules) endsBackup(before, after values) bool {
-	if before.backup() != configs.Protected || after.backup() == configs.Protected {
-		return false
-	}
-	brokers := r.image.Brokers()
-	controllerTiersIt := after.backup() == configs.Unprotected && slices.ContainsFunc(brokers, (*metadata.Broker).TiersAllTopics)
-	return !controllerTiersIt && slices.ContainsFunc(brokers, (*metadata.Broker).HasStore)
+	return before.backup() == configs.Protected && after.backup() != configs.Protected &&
+		slices.ContainsFunc(r.image.Brokers(), (*metadata.Broker).HasStore)
 }
 
 func (r *rules) checkValue(topic string, v values, key string) *protocol.Error {

@@ -44,7 +44,11 @@ func TestChangesOfOffsetsAreAudited(t *testing.T) {
 	u.run(exitOK, words("consume t -n 1 -g members")...)
 	commit(connect(), "members", 2, 3, 4) // a tool, or a consumer that takes over
 	cl := connect()
-	commit(cl, "alone", 1, 2, 3, 3, 2) // a consumer that assigns its partitions, and then rewinds
+	commit(cl, "alone", 1, 2, 3, 3, 2, 3, 2) // a consumer that assigns its partitions, and then rewinds
+	tool := connect()
+	must(kadm.NewClient(tool).DescribeGroups(t.Context(), "members", "alone"))
+	commit(tool, "one", 1)
+	commit(tool, "two", 1, 2)
 	u.run(exitOK, words("group reset-offsets alone -t t --to-latest --execute")...)
 	must(kadm.NewClient(cl).DeleteOffsets(t.Context(), "alone", kadm.TopicsSet{"t": {0: {}}}))
 	u.run(exitOK, words("group delete members")...)
@@ -77,6 +81,8 @@ func TestChangesOfOffsetsAreAudited(t *testing.T) {
 	want := []string{
 		"OffsetCommit|GROUP members|t,0,1|topic t: 0=2",
 		"OffsetCommit|GROUP alone|t,0,3|topic t: 0=2",
+		"OffsetCommit|GROUP one||topic t: 0=1",
+		"OffsetCommit|GROUP two||topic t: 0=1",
 		"OffsetCommit|GROUP alone|t,0,2|topic t: 0=5",
 		"OffsetDelete|GROUP alone|t,0,5|topic t: 0=[unset]",
 		"DeleteGroups|GROUP members|t,0,4|topic t: 0=[unset]",

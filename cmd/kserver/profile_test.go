@@ -87,6 +87,9 @@ func TestFileThatNamesItsClusterWithAnotherKey(t *testing.T) {
 	u.run(exitOK, words("topic create a b c")...)
 	other := " --command-config " + u.file("spring.kafka.bootstrap-servers="+testport.Address(t))
 	u.contains(exitUsage, "topic delete a"+other, "spring.kafka.bootstrap-servers", cli.EnvBootstrap)
+	for _, text := range []string{"spring:\n  kafka:\n    bootstrap-servers:\n      - a:1\n", "spring.cloud.stream.kafka.binder.brokers=a:1"} {
+		u.contains(exitUsage, "topic delete a --command-config "+u.file(text), cli.EnvBootstrap)
+	}
 	u.contains(exitOK, "topic list"+other, "warning")
 	u.contains(exitOK, "topic delete a -b "+prod+other, "deleted")
 	u.contains(exitOK, "topic delete b --command-config "+u.file("spring.kafka.bootstrap-servers="+prod), "deleted")

@@ -73,6 +73,12 @@ func TestProtectedTopicKeepsItsBackup(t *testing.T) {
 	u.run(exitOK, words("config set topic free remote.log.copy.disable=true")...)
 	u.run(exitOK, words("config set topic table cleanup.policy=delete remote.storage.enable=true")...)
 
+	tiersAll := newBucketUser(t)
+	tiersAll.startOne("--override", "log.remote.storage.enable=true")
+	tiersAll.run(exitOK, words("topic create table -c cleanup.policy=compact")...)
+	tiersAll.run(exitOK, words("topic protect table")...)
+	tiersAll.contains(exitFailed, "config set topic table remote.log.copy.disable=true cleanup.policy=delete retention.ms=-1", "lose its backup")
+
 	withoutStore := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	withoutStore.run(exitOK, words("topic create table -c cleanup.policy=compact")...)
 	withoutStore.run(exitOK, words("config set broker default topic.policy.protected=table")...)
@@ -108,6 +114,10 @@ func TestPolicyYieldsWhileMinISRBlocksWrites(t *testing.T) {
 	c.contains(exitFailed, lower, "topic.policy.allowed.configs")
 	c.contains(exitFailed, "config set topic own min.insync.replicas=1", "topic.policy.allowed.configs")
 	c.kill(2)
+	c.run(exitOK, words("config set topic own min.insync.replicas=3")...) // its owner causes the block, and 2 would end it
+	c.eventually("an ISR shrinks", func(m kadm.Metadata) bool { return len(m.Topics["own"].Partitions[0].ISR) == 2 })
+	c.contains(exitFailed, "config set topic own min.insync.replicas=1", "topic.policy.allowed.configs")
+	c.run(exitOK, words("config set topic own min.insync.replicas=2")...)
 	c.kill(3)
 	c.eventually("the ISRs shrink", func(m kadm.Metadata) bool {
 		return len(m.Topics["orders"].Partitions[0].ISR) == 1 && len(m.Topics["own"].Partitions[0].ISR) == 1

@@ -38,18 +38,24 @@ func RisksTogether(s *operations.Status, visible iter.Seq[Partition], ids []int3
 			caused.underMinISR++
 		}
 	}
-	stoppedVoters, partlyHidden := 0, 0
+	stoppedVoters, stoppedBrokers, partlyHidden := 0, 0, 0 // the brokers are no voters
 	for _, id := range ids {
 		n := e.node(id)
 		if n.Voter && n.Up {
 			stoppedVoters++
+		} else if n.serves() {
+			stoppedBrokers++
 		}
 		if n.serves() && seen[id] < n.Replicas {
 			partlyHidden++
 		}
 	}
-	if others, voters := e.otherVoters(ids...); stoppedVoters > 1 && others <= voters/2 {
+	switch others, voters := e.otherVoters(ids...); {
+	case stoppedVoters == 0 || others > voters/2:
+	case stoppedVoters > 1:
 		risks = append(risks, fmt.Sprintf(losesMajority, others, voters))
+	case stoppedBrokers > 0:
+		risks = append(risks, "there would be no active controller, so no other broker could take over the partitions")
 	}
 	if caused.offline > 0 {
 		risks = append(risks, partitions(caused.offline)+" would go offline: these nodes have all the in-sync replicas")

@@ -37,3 +37,12 @@ func TestRisksTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyControllerAndABroker(t *testing.T) {
+	s := operations.Status{Nodes: []operations.Node{
+		{ID: 1, Up: true, Voter: true, AsController: operations.RoleUp}, {ID: 2, Up: true, AsBroker: operations.RoleUp},
+	}}
+	if risks := RisksTogether(&s, slices.Values([]Partition{}), []int32{1, 2}); len(risks) != 1 {
+		t.Errorf("risks: %q", risks)
+	}
+}

@@ -51,7 +51,8 @@ func Load(path string, environ []string) (*Connection, error) {
 		c.Bootstrap = s.text("bootstrap.servers", s.text("metadata.broker.list", ""))
 		c.AddressKeys = map[string]string{}
 		for key, e := range s.entries {
-			if name := strings.ToLower(key); strings.Contains(name, "bootstrap") && !strings.HasSuffix(name, ".ms") {
+			name := strings.ToLower(key)
+			if (strings.Contains(name, "bootstrap") && !strings.HasSuffix(name, ".ms")) || strings.HasSuffix(name, "brokers") {
 				c.AddressKeys[key] = e.Value
 			}
 		}

@@ -16,29 +16,35 @@ import (
 
 // Auditing of the requests that reset or delete a group's offsets. Each event has the old offsets, from which the change can be undone.
 
-// groupUse is what a connection has last done with groups, as a non-member.
-type groupUse uint8
+// groupUse is what a connection has done with groups, as a non-member.
+type groupUse struct {
+	describes bool   // it has described a group
+	committed string // the group of its last commit, clipped, unless it has described one since
+	// rewound is set once a rewind in that group is audited. Only this field is used off the loop.
+	rewound atomic.Bool
+}
 
-const (
-	groupsUnused groupUse = iota
-	groupsDescribed
-	groupsCommitted
-)
+func (u *groupUse) noteDescribe() { u.describes, u.committed = true, "" }
 
 // commitObserver returns the function that audits a commit if it is a reset, or nil if it cannot be one.
 //
-// A tool sends the same request as a consumer that assigns its partitions itself. But only a tool describes the group first, to see
-// that it is empty, and such a consumer keeps moving forward in a group that has never had members, or on the same connection.
+// A tool sends the same request as a consumer that assigns its partitions itself. But a tool sends one for each group, and most tools
+// describe the groups first, to see that they are empty. Such a consumer keeps committing to one group, which has seldom had members.
+// Its commits may overtake each other, so only its first rewind counts.
 func (b *Broker) commitObserver(r *Request, req *kmsg.OffsetCommitRequest) func(*group.Replaced, protocol.ErrorCode) {
 	if b.Audit == nil || req.Generation >= 0 {
 		return nil
 	}
-	before := r.Client.groups
-	r.Client.groups = groupsCommitted
+	use := &r.Client.groups
+	first, describes := use.committed != clipped(req.Group), use.describes
+	if first {
+		use.committed = strings.Clone(clipped(req.Group))
+		use.rewound.Store(false)
+	}
 	return func(replaced *group.Replaced, code protocol.ErrorCode) {
 		rewinds := slices.ContainsFunc(replaced.Changes, func(c group.OffsetChange) bool { return c.New < c.Old })
-		takesOver := before == groupsUnused && !replaced.Simple
-		if len(replaced.Changes) > 0 && (before == groupsDescribed || rewinds || takesOver) {
+		byTool := first && (describes || !replaced.Simple)
+		if len(replaced.Changes) > 0 && (byTool || (rewinds && !use.rewound.Swap(true))) {
 			b.auditOffsets(r, req.Group, replaced.Changes, code)
 		}
 	}
