@@ -107,6 +107,9 @@ func testHistoryBesideRelease(t *testing.T, old string) {
 			return nil
 		})
 		b.run("", "restore verify")
+		if plan := b.run("", "topic delete-records orders --before 1 --dry-run"); strings.Contains(plan, "Z before ") {
+			t.Errorf("a trim promises older points:\n%s", plan)
+		}
 		b.restart(node, suite.spec.Binary)
 		b.run("", "restore verify")
 	}

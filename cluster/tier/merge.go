@@ -18,10 +18,17 @@ import (
 
 // mergeState is the progress of a leader's merges.
 type mergeState struct {
-	from int64 // the offset below which there is nothing left to merge
+	finished map[int64]bool // the end offsets of the pages that have nothing left to merge
 	// damaged is the end of the last segment that a merge has found missing or damaged.
 	damaged int64
 	retry   time.Time // before which it does not merge, after an error
+}
+
+func (s *mergeState) finish(page manifest.Page) {
+	if s.finished == nil {
+		s.finished = map[int64]bool{}
+	}
+	s.finished[page.End] = true
 }
 
 // merge replaces one run of segments. Its errors do not count for the step, whose backoff would delay the uploads.
@@ -63,9 +70,9 @@ func (l *leader) mergeNext() (more bool, _ error) {
 	}
 	limits, pages := l.mergeLimits(), l.written.Pages
 	hasPieces := func(p manifest.Page) bool {
-		return p.End > l.merges.from && p.Segments > 1 && p.Bytes/int64(p.Segments) <= limits.bytes/2
+		return !l.merges.finished[p.End] && p.Segments > 1 && p.Bytes/int64(p.Segments) <= limits.bytes/2 && !endsIn(p.Base, p.End)
 	}
-	if i := slices.IndexFunc(pages, hasPieces); i >= 0 && !endsIn(pages[i].Base, pages[i].End) {
+	if i := slices.IndexFunc(pages, hasPieces); i >= 0 {
 		return true, l.mergeInPage(i, limits)
 	}
 	tail := l.written.Tail
@@ -84,7 +91,7 @@ func (l *leader) mergeInPage(i int, limits mergeLimits) error {
 	page := l.written.Pages[i]
 	segments, err := l.loadOrRepairPage(page)
 	if manifest.Lost(err) {
-		l.merges.from = page.End
+		l.merges.finish(page)
 	}
 	if err != nil {
 		return err
@@ -92,7 +99,7 @@ func (l *leader) mergeInPage(i int, limits mergeLimits) error {
 	limits.closed, page = true, l.written.Pages[i]
 	from, to := limits.choose(segments, func(int64, int64) bool { return false })
 	if from == to {
-		l.merges.from = page.End
+		l.merges.finish(page)
 		return nil
 	}
 	return l.replace(segments[from:to], func(next *manifest.Manifest, merged manifest.Segment) (err error) {

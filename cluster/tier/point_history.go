@@ -41,6 +41,11 @@ func (p *points) retention() time.Duration {
 	return p.m.cfg.Retention(min(defaultRetention, p.m.cfg.Grace()))
 }
 
+// hasEarlierBroker reports whether a registered broker gives up the history whenever it runs.
+func (p *points) hasEarlierBroker() bool {
+	return slices.ContainsFunc(p.m.cfg.Image().Brokers(), (*metadata.Broker).EndsHistory)
+}
+
 // publish makes the pending point the safe one, and thins out the history.
 func (p *points) publish(stored *backup.Points) {
 	stored.Publish(p.retention() > 0)
@@ -70,7 +75,7 @@ func (p *points) warnOfLosses(known, stored *backup.Points) {
 	if known == nil || len(known.History) == 0 || len(stored.History) > 0 {
 		return
 	}
-	if newest := known.History[len(known.History)-1]; p.now().Sub(newest.Taken) < p.retention()/2 {
+	if newest := known.History[len(known.History)-1]; p.now().Sub(newest.Taken) < p.retention()/2 && p.m.warnings.Allow(OpSnapshot, p.now()) {
 		p.m.cfg.Logger.Warn("the older recovery points were given up: a broker runs an earlier release, or the bucket was claimed or restored",
 			"points", len(known.History))
 	}

@@ -16,7 +16,9 @@ func (p *points) status() (s *operations.RecoveryPoint, overdue time.Duration) {
 	if known == nil {
 		return nil, 0
 	}
-	s = &operations.RecoveryPoint{RetentionMs: p.retention().Milliseconds()}
+	if s = (&operations.RecoveryPoint{}); !p.hasEarlierBroker() {
+		s.RetentionMs = p.retention().Milliseconds()
+	}
 	age, interval := p.now().Sub(p.m.started), p.m.pointInterval()
 	if known.Safe != nil {
 		s.Taken, age, interval = known.Safe.Taken, max(0, p.now().Sub(known.Safe.Taken)), known.Safe.Interval

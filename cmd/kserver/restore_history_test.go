@@ -73,6 +73,8 @@ func TestRestoreClusterAtAnOlderPoint(t *testing.T) {
 	u.storeOrders("good")
 	u.run(exitOK, words("topic create prices --config cleanup.policy=compact")...)
 	u.run(exitOK, words("produce prices --key tea --value 1")...)
+	u.run(exitOK, words("topic create table --config cleanup.policy=compact")...)
+	u.run(exitOK, words("produce table --key k --value v")...)
 	u.run(exitOK, words("acl add --user ann --topic orders read")...)
 	u.prints("good\n", words("consume orders --group billing -n 1")...)
 	u.await("the ACL", func() bool { return u.has("backup/metadata/*", "User:ann") })
@@ -83,6 +85,7 @@ func TestRestoreClusterAtAnOlderPoint(t *testing.T) {
 	u.run(exitOK, words("topic delete prices")...)
 	u.run(exitOK, words("topic create prices --config cleanup.policy=compact")...)
 	u.run(exitOK, words("produce prices --key tea --value 2")...)
+	u.run(exitOK, words("config set topic table cleanup.policy=delete remote.storage.enable=true")...)
 	u.run(exitOK, words("acl remove --user ann --topic orders read")...)
 	u.run(exitOK, words("acl add --user bob --topic orders read")...)
 	u.await("the ACL", func() bool { return u.has("backup/metadata/*", "User:bob") })
@@ -93,7 +96,9 @@ func TestRestoreClusterAtAnOlderPoint(t *testing.T) {
 	u.leavesBucket(func() {
 		u.contains(exitOK, "restore cluster --dry-run"+before, "Later recovery points, which this restore gives up")
 	})
-	u.contains(exitOK, "restore cluster"+before, "topic prices was deleted and created again after the recovery point")
+	u.contains(exitOK, "restore cluster"+before, "topic prices was deleted and created again after the recovery point",
+		"topic prices is back under today's ACLs", "topic table is compacted again")
+	u.prints("v\n", words("consume table --exit-at-end")...)
 	u.prints("good\n", words("consume orders --exit-at-end")...)
 	u.prints("1\n", words("consume prices --exit-at-end")...)
 	u.run(exitOK, words("produce orders --value next")...)

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/engine/objstore/objstoretest"
+	"kserver/protocol/operations"
 )
 
 func pointsOf(t *testing.T, n int) (*objstoretest.Store, *Points) {
@@ -83,5 +85,61 @@ func TestHeadDoesNotRepeatSharedParts(t *testing.T) {
 		if json.Unmarshal(b, &old) != nil || len(b) > 1<<20 || (len(old.Earlier) == len(a.Earlier)) != (parts == 10) {
 			t.Errorf("%d parts: %d bytes, of which earlier releases read %d versions", parts, len(b), len(old.Earlier))
 		}
+	}
+}
+
+func TestThinningKeepsTheLastPointBeforeALoss(t *testing.T) {
+	type offsets [2]int64 // the start and the end; zero if the point lacks the topic
+	for name, c := range map[string]struct {
+		marks []offsets // of points five minutes apart, from a full hour on
+		kept  []int
+	}{
+		"nothing is deleted":   {[]offsets{{0, 1}, {0, 2}, {0, 3}, {0, 4}}, []int{0}},
+		"a wrong retention":    {[]offsets{{0, 1}, {0, 2}, {0, 3}, {3, 4}}, []int{0, 2}},
+		"a newly tiered topic": {[]offsets{{}, {10, 50}, {10, 90}, {90, 90}}, []int{0, 2}},
+		"an earlier trim":      {[]offsets{{0, 1}, {15, 15}, {15, 90}, {90, 90}}, []int{0, 2}},
+		"a deletion":           {[]offsets{{}, {10, 50}, {10, 90}, {}}, []int{0, 2}},
+		"fleeting records":     {[]offsets{{0, 1}, {5, 6}, {10, 11}, {15, 16}, {20, 21}}, []int{0, 1}},
+	} {
+		begin, all := time.Unix(1_800_000_000, 0).Truncate(time.Hour), []*Point{}
+		for i, m := range c.marks {
+			all = append(all, &Point{Taken: begin.Add(time.Duration(i) * 5 * time.Minute)})
+			if m != (offsets{}) {
+				all[i].Topics = map[metadata.UUID][]operations.Mark{topicID: {{Start: m[0], End: m[1]}}}
+			}
+		}
+		points := &Points{History: slices.Clone(all[:len(all)-1]), Safe: all[len(all)-1]}
+		points.Thin(begin.Add(9 * time.Hour))
+		var kept []int
+		for _, point := range points.History {
+			kept = append(kept, slices.Index(all, point))
+		}
+		if !slices.Equal(kept, c.kept) {
+			t.Errorf("%s: the points %v are kept, want %v", name, kept, c.kept)
+		}
+	}
+}
+
+func TestFormerSnapshotLosesItsExpiredVersions(t *testing.T) {
+	b := newWorld(t).newBroker()
+	b.apply(&metadata.TopicRecord{Name: "t", ID: topicID}, &metadata.PartitionRecord{TopicID: topicID, Partition: ledInEpoch(0)})
+	head := &Archive{prefix: snapshotPrefix(partition), Written: b.clock.Now()}
+	for _, text := range []string{"expired", "needed", "last"} {
+		if head.Sequence > 0 {
+			head.Earlier = head.versions()
+		}
+		head.Sequence++
+		head.Parts, head.Content = []Part{{Sequence: head.Sequence, SHA256: text}}, head.Sequence
+		_, err := put(t.Context(), b.store, head.partKey(head.Parts[0]), text, "")
+		b.must(err)
+	}
+	_, err := put(t.Context(), b.store, head.prefix+headName, head, "")
+	b.must(err)
+	points := &Points{Safe: &Point{Topics: map[metadata.UUID][]operations.Mark{topicID: {{End: 1, Snapshot: 2}}}}}
+	b.must(points.Write(t.Context(), b.store))
+
+	b.clock.Advance(3 * staleMargin)
+	if got, want := b.store.Keys(head.prefix), []string{head.prefix + "2-needed", head.prefix + "3-last", head.prefix + headName}; !slices.Equal(got, want) {
+		t.Errorf("the bucket has %v, want %v", got, want)
 	}
 }

@@ -146,6 +146,7 @@ func (s *Service) keep() {
 			s.searched = now
 		}
 		s.failed("search the bucket for deleted topics", err)
+		s.failed("remove old snapshots of topics that are no longer compacted", s.pruneFormerSnapshots())
 	}
 	s.failed("remove deleted topics from the bucket", s.removeExpired())
 }

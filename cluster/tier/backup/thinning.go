@@ -23,38 +23,48 @@ func slotOf(age time.Duration) time.Duration {
 	return 0
 }
 
-// maxBridges bounds the points that stay in addition to the first of each slot.
+// maxBridges bounds the points that stay in addition to the first of each slot. The oldest give way.
 const maxBridges = 300
 
 // Thin keeps the first point of each slot, and those that bridge a gap.
 func (p *Points) Thin(now time.Time) {
-	all, bridges := slices.Collect(p.Kept()), 0
-	var kept []*Point
+	all := slices.Collect(p.Kept())
+	var kept, bridges []*Point
 	for i, point := range p.History {
 		slot := slotOf(now.Sub(point.Taken))
 		switch {
 		case len(kept) == 0 || i+1 == len(all) || !point.Taken.Truncate(slot).Equal(kept[len(kept)-1].Taken.Truncate(slot)):
-		case bridges < maxBridges && point.bridges(kept[len(kept)-1], all[i+1]):
-			bridges++
+		case point.bridges(kept, all[i+1]):
+			bridges = append(bridges, point)
 		default:
 			continue
 		}
 		kept = append(kept, point)
 	}
-	p.History = kept
+	surplus := bridges[:max(0, len(bridges)-maxBridges)]
+	p.History = slices.DeleteFunc(kept, func(point *Point) bool { return slices.Contains(surplus, point) })
 }
 
-// bridges reports whether p continues a partition of the point before it with records that the point after it has lost. That is so
-// for the last point before a wrong retention. It is not so for a topic that deletes its records sooner than points are taken.
-func (p *Point) bridges(before, after *Point) bool {
+// bridges reports whether p has records that neither the kept points before it nor the point after it have. That is so for the last
+// point before a wrong retention. It is also so for each point of a partition that keeps its records for less than the interval, as
+// a repartition topic does. So a partition does not count if it has lost records between two points twice in a row.
+func (p *Point) bridges(kept []*Point, after *Point) bool {
+	before := kept[len(kept)-1]
 	for id, marks := range p.Topics {
 		for i, m := range marks {
 			partition := manifest.Partition{TopicID: id, Index: int32(i)}
-			had := before.Mark(partition).End
-			if m.Start <= had && had < m.End && (had < after.Mark(partition).Start || after.Topics[id] == nil) {
+			own := max(m.Start, before.Mark(partition).End)
+			lost := own < m.End && (own < after.Mark(partition).Start || after.Topics[id] == nil)
+			fleeting := len(kept) > 1 && before.skips(kept[len(kept)-2], partition) && p.skips(before, partition)
+			if lost && !fleeting {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// skips reports whether a partition has had records between an earlier point and p that neither has.
+func (p *Point) skips(earlier *Point, of manifest.Partition) bool {
+	return earlier.Topics[of.TopicID] != nil && p.Mark(of).Start > earlier.Mark(of).End
 }

@@ -172,7 +172,7 @@ func (r *Restorer) planFor(ctx context.Context, without []string, newest bool) (
 		} else if err := r.returnToAt(points); err != nil {
 			return nil, err
 		}
-		r.topicsAt(ctx, points.Safe, report)
+		r.topicsAt(ctx, m, points.Safe, report)
 		report.LaterPoints = kept - 1 - len(points.History)
 	}
 	stored := map[string]metadata.UUID{}

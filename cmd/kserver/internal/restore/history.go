@@ -196,11 +196,12 @@ func olderMarks(points *backup.Points, p manifest.Partition) (marks []operations
 
 // topicsAt turns the topics of the backup into those of a restore to an older point. A topic that was deleted since is back, also
 // in the place of a later one of its name. _schemas stays as it is, because clients may have the ids of later schemas.
-func (r *Restorer) topicsAt(ctx context.Context, point *backup.Point, report *Report) {
+func (r *Restorer) topicsAt(ctx context.Context, m *backup.Metadata, point *backup.Point, report *Report) {
 	for _, t := range r.deleted(ctx, report) {
 		i := slices.IndexFunc(report.Topics, func(other *Topic) bool { return other.Name == t.Name })
 		switch t.Deleted, t.Unconfirmed = (time.Time{}), false; {
 		case point.Topics[t.ID] == nil || t.Name == protocol.SchemasTopic:
+			continue
 		case i < 0:
 			report.Topics = append(report.Topics, t)
 		case report.Topics[i].ID != t.ID:
@@ -208,12 +209,21 @@ func (r *Restorer) topicsAt(ctx context.Context, point *backup.Point, report *Re
 				t.Name, report.Topics[i].ID)
 			report.Topics[i] = t
 		}
+		if report.ACLs > 0 { // the backup does not have those of the point
+			report.warnf("topic %s is back under today's ACLs for its name, which may be meant for another topic: check kserver acl list "+
+				"--topic %[1]s before you admit clients, or leave it out with --without", t.Name)
+		}
 	}
 	for _, t := range report.Topics {
 		hasSegments := func(m operations.Mark) bool { return m.Snapshot == 0 && m.Start < m.End }
 		if !configs.Tiered(t.Configs) && slices.ContainsFunc(point.Topics[t.ID], hasSegments) {
 			report.warnf("topic %s is tiered again, as it was at the recovery point", t.Name)
 			t.Configs = withPolicy(t.Configs, true)
+		}
+		hasSnapshot := func(m operations.Mark) bool { return m.Snapshot != 0 }
+		if !backup.Compacts(t.Configs, *cmp.Or(m.Defaults, &backup.Defaults{})) && slices.ContainsFunc(point.Topics[t.ID], hasSnapshot) {
+			report.warnf("topic %s is compacted again, as it was at the recovery point", t.Name)
+			t.Configs = withPolicy(t.Configs, false)
 		}
 	}
 }
