@@ -15,6 +15,7 @@ func TestParsePosition(t *testing.T) {
 		"@2024-05-31T10:00:00Z": {Kind: AtTime, Time: noon},
 		"@2024-05-31 12:00":     {Kind: AtTime, Time: noon},
 		"@1717149600000":        {Kind: AtTime, Time: noon},
+		"@2d":                   {Kind: AtTime, Time: noon.Add(-48 * time.Hour)},
 		"@90m":                  {Kind: AtTime, Time: noon.Add(-90 * time.Minute)},
 	} {
 		got, err := ParsePosition(text, noon)

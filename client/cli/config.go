@@ -100,12 +100,12 @@ with a single key the output is the value alone, for use in scripts.`,
 		}
 		return s.out.show(entries, func(w io.Writer) error {
 			if len(args) == 3 {
-				_, err := fmt.Fprintln(w, shownValue(entries[0].Value))
+				_, err := fmt.Fprintln(w, entries[0].text())
 				return err
 			}
 			rows := make([][]string, len(entries))
 			for i, e := range entries {
-				rows[i] = []string{e.Name, shownValue(e.Value), e.Source}
+				rows[i] = []string{e.Name, e.text(), e.Source}
 			}
 			return Table(w, "KEY VALUE FROM", rows)
 		})

@@ -125,6 +125,14 @@ func shownValue(value *string) string {
 	return *value
 }
 
+// text formats the entry's value. That of a setting without one is empty.
+func (e configEntry) text() string {
+	if e.Sensitive {
+		return shownValue(nil)
+	}
+	return deref(e.Value)
+}
+
 // checkBroker fails if r is an unknown broker, because the client could not route the request.
 func checkBroker(ctx context.Context, cc *clusterClient, r resource) error {
 	if r.kind != kmsg.ConfigResourceTypeBroker && r.kind != kmsg.ConfigResourceTypeBrokerLogger || r.name == "" {
