@@ -66,7 +66,8 @@ func (b backups) afterTrim(topic string) string {
 	if kept > age {
 		when = "before " + b.point.Taken.Add(kept).UTC().Format(time.RFC3339)
 	}
-	return fmt.Sprintf("The backup has the records up to %v ago. To get them back, run kserver restore topic %s --as NAME --at %s %s.",
+	return fmt.Sprintf("The backup has the records up to %v ago. To get them back, run kserver restore topic %s --as NAME --at %s %s. "+
+		"That command says so if a later point has more.",
 		age.Round(time.Second), topic, operations.PointTime(b.point.Taken), when)
 }
 

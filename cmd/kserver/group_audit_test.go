@@ -44,11 +44,15 @@ func TestChangesOfOffsetsAreAudited(t *testing.T) {
 	u.run(exitOK, words("consume t -n 1 -g members")...)
 	commit(connect(), "members", 2, 3, 4) // a tool, or a consumer that takes over
 	cl := connect()
-	commit(cl, "alone", 1, 2, 3, 3, 2, 3, 2) // a consumer that assigns its partitions, and then rewinds
+	commit(cl, "alone", 1, 2, 3, 3, 2) // a consumer that assigns its partitions, and then rewinds
 	tool := connect()
 	must(kadm.NewClient(tool).DescribeGroups(t.Context(), "members", "alone"))
 	commit(tool, "one", 1)
 	commit(tool, "two", 1, 2)
+	commit(tool, "one", 2)
+	for at := range int64(50) { // commits that overtake each other
+		commit(cl, "disorderly", at+1, at)
+	}
 	u.run(exitOK, words("group reset-offsets alone -t t --to-latest --execute")...)
 	must(kadm.NewClient(cl).DeleteOffsets(t.Context(), "alone", kadm.TopicsSet{"t": {0: {}}}))
 	u.run(exitOK, words("group delete members")...)
@@ -70,13 +74,19 @@ func TestChangesOfOffsetsAreAudited(t *testing.T) {
 	text, err := os.ReadFile(file)
 	must(text, err)
 	var got []string
+	disorderly := 0
 	for line := range strings.Lines(string(text)) {
 		var e map[string]any
 		must(nil, json.Unmarshal([]byte(line), &e))
 		field := func(name string) string { text, _ := e[name].(string); return text }
-		if strings.HasPrefix(field("resource"), "GROUP ") {
+		if field("resource") == "GROUP disorderly" {
+			disorderly++
+		} else if strings.HasPrefix(field("resource"), "GROUP ") {
 			got = append(got, strings.Join([]string{field("request"), field("resource"), field("old_offsets"), field("values")}, "|"))
 		}
+	}
+	if disorderly != 16 {
+		t.Errorf("%d of 50 rewinds are audited", disorderly)
 	}
 	want := []string{
 		"OffsetCommit|GROUP members|t,0,1|topic t: 0=2",

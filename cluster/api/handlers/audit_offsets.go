@@ -2,8 +2,10 @@ package handlers
 
 import (
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,33 +20,55 @@ import (
 
 // groupUse is what a connection has done with groups, as a non-member.
 type groupUse struct {
-	describes bool   // it has described a group
-	committed string // the group of its last commit, clipped, unless it has described one since
-	// rewound is set once a rewind in that group is audited. Only this field is used off the loop.
-	rewound atomic.Bool
+	mu        sync.Mutex
+	describes bool // it has described a group
+	// rewinds has the groups to which it has committed since then, by the hash of their id, and counts its rewinds there.
+	rewinds map[uint64]int
 }
 
-func (u *groupUse) noteDescribe() { u.describes, u.committed = true, "" }
+const (
+	maxGroupsInUse = 256
+	// maxAuditedRewinds keeps a consumer whose commits overtake each other from flooding the log.
+	maxAuditedRewinds = 16
+)
 
-// commitObserver returns the function that audits a commit if it is a reset, or nil if it cannot be one.
+var groupSeed = maphash.MakeSeed()
+
+func (u *groupUse) noteDescribe() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.describes, u.rewinds = true, nil
+}
+
+// isReset takes the effect of a commit, and reports whether it counts as a reset.
 //
 // A tool sends the same request as a consumer that assigns its partitions itself. But a tool sends one for each group, and most tools
-// describe the groups first, to see that they are empty. Such a consumer keeps committing to one group, which has seldom had members.
-// Its commits may overtake each other, so only its first rewind counts.
+// describe the groups first, to see that they are empty. Such a consumer keeps moving forward, in a group that has seldom had members.
+func (u *groupUse) isReset(id uint64, replaced *group.Replaced, code protocol.ErrorCode) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	rewound, again := u.rewinds[id]
+	rewinds := slices.ContainsFunc(replaced.Changes, func(c group.OffsetChange) bool { return c.New < c.Old })
+	if rewinds {
+		rewound++
+	}
+	if code == protocol.None {
+		if u.rewinds == nil || len(u.rewinds) > maxGroupsInUse {
+			u.rewinds = map[uint64]int{}
+		}
+		u.rewinds[id] = rewound
+	}
+	byTool := !again && (u.describes || !replaced.Simple)
+	return byTool || (rewinds && rewound <= maxAuditedRewinds)
+}
+
+// commitObserver returns the function that audits a commit if it is a reset, or nil if it cannot be one.
 func (b *Broker) commitObserver(r *Request, req *kmsg.OffsetCommitRequest) func(*group.Replaced, protocol.ErrorCode) {
 	if b.Audit == nil || req.Generation >= 0 {
 		return nil
 	}
-	use := &r.Client.groups
-	first, describes := use.committed != clipped(req.Group), use.describes
-	if first {
-		use.committed = strings.Clone(clipped(req.Group))
-		use.rewound.Store(false)
-	}
 	return func(replaced *group.Replaced, code protocol.ErrorCode) {
-		rewinds := slices.ContainsFunc(replaced.Changes, func(c group.OffsetChange) bool { return c.New < c.Old })
-		byTool := first && (describes || !replaced.Simple)
-		if len(replaced.Changes) > 0 && (byTool || (rewinds && !use.rewound.Swap(true))) {
+		if len(replaced.Changes) > 0 && r.Client.groups.isReset(maphash.String(groupSeed, req.Group), replaced, code) {
 			b.auditOffsets(r, req.Group, replaced.Changes, code)
 		}
 	}

@@ -79,7 +79,7 @@ type Client struct {
 	Telemetry atomic.Bool
 	// Shares is set if the share manager must be notified when the connection closes.
 	Shares atomic.Bool
-	// groups tells a reset of offsets from a consumer's commit; see commitObserver. Loop only.
+	// groups tells a reset of offsets from a consumer's commit; see commitObserver.
 	groups groupUse
 	// Usage counts the load of the connection. Loop only.
 	Usage usage.Meter

@@ -99,7 +99,8 @@ func TestThinningKeepsTheLastPointBeforeALoss(t *testing.T) {
 		"a newly tiered topic": {[]offsets{{}, {10, 50}, {10, 90}, {90, 90}}, []int{0, 2}},
 		"an earlier trim":      {[]offsets{{0, 1}, {15, 15}, {15, 90}, {90, 90}}, []int{0, 2}},
 		"a deletion":           {[]offsets{{}, {10, 50}, {10, 90}, {}}, []int{0, 2}},
-		"fleeting records":     {[]offsets{{0, 1}, {5, 6}, {10, 11}, {15, 16}, {20, 21}}, []int{0, 1}},
+		"three purges":         {[]offsets{{0, 1}, {0, 5}, {6, 7}, {6, 9}, {10, 11}, {10, 15}, {16, 17}}, []int{0, 1, 3, 5}},
+		"an unclean election":  {[]offsets{{0, 1}, {0, 5}, {0, 9}, {0, 6}}, []int{0, 2}},
 	} {
 		begin, all := time.Unix(1_800_000_000, 0).Truncate(time.Hour), []*Point{}
 		for i, m := range c.marks {
@@ -117,6 +118,27 @@ func TestThinningKeepsTheLastPointBeforeALoss(t *testing.T) {
 		if !slices.Equal(kept, c.kept) {
 			t.Errorf("%s: the points %v are kept, want %v", name, kept, c.kept)
 		}
+	}
+}
+
+// A wrong retention lasts all night, beside a busy topic that keeps its records only for moments.
+func TestShortLivedRecordsCrowdOutNoBridge(t *testing.T) {
+	const mistake, busy = 5, 1_000_000
+	begin, points := time.Unix(1_800_000_000, 0).Truncate(time.Hour), &Points{}
+	for i := range int64(2 * maxBridges) {
+		orders := operations.Mark{End: 10 * i}
+		if i > mistake {
+			orders.Start = orders.End - 10
+		}
+		points.Pending = &Point{Taken: begin.Add(time.Duration(i) * time.Minute), Topics: map[metadata.UUID][]operations.Mark{
+			topicID: {orders}, {9}: {{Start: busy * i, End: busy*i + busy/2}},
+		}}
+		points.Publish(true)
+		points.Thin(points.Safe.Taken)
+	}
+	whole := func(p *Point) bool { return p.Mark(partition) == operations.Mark{End: 10 * mistake} }
+	if n := len(points.History); !slices.ContainsFunc(points.History, whole) || n > 60+10+2*bridgesPerTopic {
+		t.Errorf("%d points are kept, and the last before the mistake: %t", n, slices.ContainsFunc(points.History, whole))
 	}
 }
 

@@ -1,9 +1,12 @@
 package backup
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 )
 
@@ -23,48 +26,71 @@ func slotOf(age time.Duration) time.Duration {
 	return 0
 }
 
-// maxBridges bounds the points that stay in addition to the first of each slot. The oldest give way.
-const maxBridges = 300
+// A bridge is a point that stays beside the first of its slot, because it has records that its neighbours lack. The last point before
+// a wrong retention is one. So is each point of a topic that keeps its records only for minutes, which must not crowd out the others.
+const (
+	bridgesPerTopic = 12
+	maxBridges      = 300
+)
 
-// Thin keeps the first point of each slot, and those that bridge a gap.
-func (p *Points) Thin(now time.Time) {
-	all := slices.Collect(p.Kept())
-	var kept, bridges []*Point
-	for i, point := range p.History {
-		slot := slotOf(now.Sub(point.Taken))
-		switch {
-		case len(kept) == 0 || i+1 == len(all) || !point.Taken.Truncate(slot).Equal(kept[len(kept)-1].Taken.Truncate(slot)):
-		case point.bridges(kept, all[i+1]):
-			bridges = append(bridges, point)
-		default:
-			continue
-		}
-		kept = append(kept, point)
-	}
-	surplus := bridges[:max(0, len(bridges)-maxBridges)]
-	p.History = slices.DeleteFunc(kept, func(point *Point) bool { return slices.Contains(surplus, point) })
+// bridge is a point with the number of a topic's offsets that the next point has lost. rank is 0 for the topic's largest loss.
+type bridge struct {
+	point *Point
+	lost  int64
+	rank  int
 }
 
-// bridges reports whether p has records that neither the kept points before it nor the point after it have. That is so for the last
-// point before a wrong retention. It is also so for each point of a partition that keeps its records for less than the interval, as
-// a repartition topic does. So a partition does not count if it has lost records between two points twice in a row.
-func (p *Point) bridges(kept []*Point, after *Point) bool {
-	before := kept[len(kept)-1]
-	for id, marks := range p.Topics {
-		for i, m := range marks {
-			partition := manifest.Partition{TopicID: id, Index: int32(i)}
-			own := max(m.Start, before.Mark(partition).End)
-			lost := own < m.End && (own < after.Mark(partition).Start || after.Topics[id] == nil)
-			fleeting := len(kept) > 1 && before.skips(kept[len(kept)-2], partition) && p.skips(before, partition)
-			if lost && !fleeting {
-				return true
+// Thin keeps the first point of each slot, and the bridges before each topic's largest losses.
+func (p *Points) Thin(now time.Time) {
+	all, stays := slices.Collect(p.Kept()), map[*Point]bool{}
+	bridges := map[metadata.UUID][]bridge{}
+	var before *Point
+	for i, point := range p.History {
+		slot := slotOf(now.Sub(point.Taken))
+		if before == nil || i+1 == len(all) || !point.Taken.Truncate(slot).Equal(before.Taken.Truncate(slot)) {
+			stays[point], before = true, point
+			continue
+		}
+		previous := before
+		for id := range point.Topics {
+			if lost := point.lossAfter(id, previous, all[i+1]); lost > 0 {
+				bridges[id], before = append(bridges[id], bridge{point: point, lost: lost}), point
 			}
 		}
 	}
-	return false
+	maps.Copy(stays, largest(bridges))
+	p.History = slices.DeleteFunc(slices.Clone(p.History), func(point *Point) bool { return !stays[point] })
 }
 
-// skips reports whether a partition has had records between an earlier point and p that neither has.
-func (p *Point) skips(earlier *Point, of manifest.Partition) bool {
-	return earlier.Topics[of.TopicID] != nil && p.Mark(of).Start > earlier.Mark(of).End
+// lossAfter counts the offsets of a topic that p has and the point after it lacks, in the partitions where the point before it lacks
+// some of them too.
+func (p *Point) lossAfter(topic metadata.UUID, before, after *Point) (lost int64) {
+	for i, m := range p.Topics[topic] {
+		partition := manifest.Partition{TopicID: topic, Index: int32(i)}
+		own, next := max(m.Start, before.Mark(partition).End), after.Mark(partition)
+		if own < m.End && (own < next.Start || next.End < m.End) {
+			lost += m.End - m.Start - max(0, min(m.End, next.End)-max(m.Start, next.Start))
+		}
+	}
+	return lost
+}
+
+// largest chooses among the bridges of each topic. Every topic gets its first before any gets its second.
+func largest(bridges map[metadata.UUID][]bridge) map[*Point]bool {
+	newestFirst := func(a, b bridge) int { return b.point.Taken.Compare(a.point.Taken) }
+	var ranked []bridge
+	for _, own := range bridges {
+		slices.SortFunc(own, func(a, b bridge) int { return cmp.Or(cmp.Compare(b.lost, a.lost), newestFirst(a, b)) })
+		for rank, b := range own[:min(len(own), bridgesPerTopic)] {
+			ranked = append(ranked, bridge{b.point, b.lost, rank})
+		}
+	}
+	slices.SortFunc(ranked, func(a, b bridge) int { return cmp.Or(cmp.Compare(a.rank, b.rank), newestFirst(a, b)) })
+	chosen := map[*Point]bool{}
+	for _, b := range ranked {
+		if len(chosen) < maxBridges {
+			chosen[b.point] = true
+		}
+	}
+	return chosen
 }

@@ -69,9 +69,12 @@ func (r *Restorer) chooseSource(ctx context.Context, m *backup.Metadata, nameOrI
 	if err != nil {
 		return nil, err
 	}
-	topics := slices.DeleteFunc(append(describe(m).Topics, r.deleted(ctx, report)...), func(t *Topic) bool { return point.Topics[t.ID] == nil })
-	t, err := choose(topics, nameOrID, existing)
+	all := append(describe(m).Topics, r.deleted(ctx, report)...)
+	t, err := choose(slices.DeleteFunc(slices.Clone(all), func(t *Topic) bool { return point.Topics[t.ID] == nil }), nameOrID, existing)
 	if err != nil {
+		if t, err := choose(all, nameOrID, existing); err == nil {
+			report.nameLargestLoss(t, points)
+		}
 		return nil, errNotInPoint(nameOrID, point)
 	}
 	return t, nil

@@ -160,6 +160,20 @@ func (r *Report) warnOfMissed(t *Topic, points *backup.Points) {
 	}
 }
 
+// nameLargestLoss names the point that precedes the largest deletion of a topic's records, if there is one.
+func (r *Report) nameLargestLoss(t *Topic, points *backup.Points) {
+	kept := slices.Collect(points.Kept())
+	var largest Older
+	for i := 1; i < len(kept); i++ {
+		if n := deletedBetween(kept[i-1].Topics[t.ID], kept[i].Topics[t.ID]); n > largest.Offsets {
+			largest = Older{kept[i-1].Taken, n}
+		}
+	}
+	if largest.Offsets > 0 {
+		r.warnf("another recovery point has %d deleted records of %s: --at %s", largest.Offsets, t.Name, operations.PointTime(largest.Taken))
+	}
+}
+
 // withOffsets returns the topics, and __consumer_offsets if the backup has it.
 func withOffsets(topics []*Topic, m *backup.Metadata) []*Topic {
 	if t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic); ok {
@@ -222,7 +236,7 @@ func (r *Restorer) topicsAt(ctx context.Context, m *backup.Metadata, point *back
 		}
 		hasSnapshot := func(m operations.Mark) bool { return m.Snapshot != 0 }
 		if !backup.Compacts(t.Configs, *cmp.Or(m.Defaults, &backup.Defaults{})) && slices.ContainsFunc(point.Topics[t.ID], hasSnapshot) {
-			report.warnf("topic %s is compacted again, as it was at the recovery point", t.Name)
+			report.warnf("topic %s gets cleanup.policy=compact, because it was compacted at the recovery point", t.Name)
 			t.Configs = withPolicy(t.Configs, false)
 		}
 	}
