@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/peer"
 	"kserver/cluster/publish"
 	"kserver/cluster/replica"
+	"kserver/cluster/replica/session"
 	"kserver/cluster/transport"
 	"kserver/protocol"
 )
@@ -119,7 +120,7 @@ func (n *Node) handlers() *handlers.Broker {
 	return &handlers.Broker{
 		Identity: handlers.Identity{Configs: n.cfg.Broker, Live: n.live, ClusterID: n.logs.ClusterID, Endpoints: n.env.Endpoints},
 		DataPlane: handlers.DataPlane{
-			Replicas: n.replicas, Sessions: n.replicas.NewSessionCache(n.cfg.Broker.Network.FetchSessions),
+			Replicas: n.replicas, Sessions: n.newSessionCache(),
 			Shares: n.shares, TxnLink: n.txnLink, RemoteSize: n.remoteSize, SchemaLog: n.schemaLog.Leader, Validator: n.validator,
 			FilesExhausted: n.segmentFilesExhausted, StoreFingerprint: n.storeFingerprint(), TakePoint: n.takePoint, Links: n.links,
 		},
@@ -136,4 +137,11 @@ func (n *Node) handlers() *handlers.Broker {
 		Workers: n.env.Do, Telemetry: n.telemetry, History: n.env.History, TopicHistory: n.env.TopicHistory, Load: n.env.Load,
 		Logger: n.logger, LogLevel: n.cfg.LogLevel,
 	}
+}
+
+func (n *Node) newSessionCache() *session.Cache {
+	return session.NewCache(session.Config{
+		Slots: n.cfg.Broker.Network.FetchSessions, RackAware: n.replicas.RackAware(), Now: n.env.Clock.Now,
+		Replicas: func() int { return n.replicas.Counts().Partitions },
+	})
 }

@@ -15,7 +15,6 @@ import (
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/coordinator/txnlink"
 	"kserver/cluster/metadata"
-	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/protocol"
 )
@@ -178,9 +177,9 @@ func (n *Node) shareSettings(id string) share.Settings {
 func shareBegin(g *configs.ShareGroup, now time.Time) int64 {
 	switch {
 	case g.Earliest:
-		return replica.EarliestTimestamp
+		return protocol.EarliestTimestamp
 	case g.Since > 0:
 		return max(0, now.Add(-g.Since).UnixMilli())
 	}
-	return replica.LatestTimestamp
+	return protocol.LatestTimestamp
 }

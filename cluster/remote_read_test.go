@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/replica"
 	"kserver/internal/lag"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -271,15 +270,15 @@ func TestRemoteListOffsets(t *testing.T) {
 	}
 
 	expect("t", map[int64]int64{
-		at(4) - 1: 4, at(9): 9, at(9) + 1: -1, replica.EarliestTimestamp: 0, replica.MaxTimestamp: 9, replica.EarliestLocalTimestamp: 10,
-		replica.LatestTieredTimestamp: 9, replica.EarliestPendingUploadTimestamp: -1,
+		at(4) - 1: 4, at(9): 9, at(9) + 1: -1, protocol.EarliestTimestamp: 0, protocol.MaxTimestamp: 9, protocol.EarliestLocalTimestamp: 10,
+		protocol.LatestTieredTimestamp: 9, protocol.EarliestPendingUploadTimestamp: -1,
 	})
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 3, -1)
 	if _, err := kadm.NewClient(cl).DeleteRecords(testContext(t), offsets); err != nil {
 		t.Fatal(err)
 	}
-	expect("t", map[int64]int64{0: 3, replica.EarliestTimestamp: 3, replica.MaxTimestamp: 9})
+	expect("t", map[int64]int64{0: 3, protocol.EarliestTimestamp: 3, protocol.MaxTimestamp: 9})
 	if p := c.fetchFromStart(0, "t")[0]; protocol.ErrorCode(p.ErrorCode) != protocol.OffsetOutOfRange {
 		t.Errorf("a fetch of deleted records: %v", protocol.ErrorCode(p.ErrorCode))
 	}

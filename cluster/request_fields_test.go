@@ -11,7 +11,6 @@ import (
 
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/metadata"
-	"kserver/cluster/replica"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -21,7 +20,7 @@ func (s *subject) latestOffset(replicaID int32, isolation int8) any {
 	p := exchange[*kmsg.ListOffsetsResponse](s.conn, 7, &kmsg.ListOffsetsRequest{
 		ReplicaID: replicaID, IsolationLevel: isolation,
 		Topics: []kmsg.ListOffsetsRequestTopic{{
-			Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: replica.LatestTimestamp}},
+			Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: protocol.LatestTimestamp}},
 		}},
 	}).Topics[0].Partitions[0]
 	if p.ErrorCode != 0 {

@@ -13,6 +13,7 @@ import (
 	"kserver/cluster/metrics"
 	"kserver/cluster/publish"
 	"kserver/cluster/replica"
+	"kserver/cluster/replica/fetcher"
 	"kserver/cluster/tier"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
@@ -121,15 +122,15 @@ func (n *Node) clearUnusedCaches() {
 }
 
 // remoteStates returns what followers use to skip remote records, if there is a bucket.
-func (n *Node) remoteStates() replica.RemoteStates {
+func (n *Node) remoteStates() fetcher.RemoteStates {
 	if n.bucket == nil {
 		return nil
 	}
 	return &n.tiering
 }
 
-// ReadState implements replica.RemoteStates. The replicas are created before the tier.Manager.
-func (t *tiering) ReadState(topicID [16]byte, index int32, done func(*replica.RemoteState, error)) {
+// ReadState implements fetcher.RemoteStates. The replicas are created before the tier.Manager.
+func (t *tiering) ReadState(topicID [16]byte, index int32, done func(*fetcher.RemoteState, error)) {
 	t.tier.ReadState(topicID, index, done)
 }
 

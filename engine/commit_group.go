@@ -15,6 +15,10 @@ type CommitGroup struct {
 	due  []*commit.Committer // scratch space
 }
 
+// CommitGroupBytes is how much the user of a group should hold back at most. Writing this much takes about as long as a
+// sync, so the disk may as well begin while the rest is written.
+const CommitGroupBytes = 1 << 20
+
 // AppendAsFollower is Log.AppendAsFollower as part of the group.
 func (g *CommitGroup) AppendAsFollower(l *Log, b []byte, leaderEpoch int32) (AppendInfo, error) {
 	return l.appendStored(b, following, leaderEpoch, g)

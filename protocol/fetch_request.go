@@ -179,3 +179,13 @@ func (d *fetchDecoder) forgotten(version int16, t *ForgottenTopic) {
 	}
 	d.tagged(nil)
 }
+
+// The special session fields of a fetch (KIP-227).
+const (
+	// FinalSessionEpoch closes the session that a request names, and asks for a full fetch without a session.
+	FinalSessionEpoch = -1
+	// InitialSessionEpoch asks for a full fetch and a new session.
+	InitialSessionEpoch = 0
+	// NoSession is the session id of a fetch that has none.
+	NoSession = 0
+)

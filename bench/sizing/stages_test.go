@@ -20,6 +20,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/cluster/replica/session"
 	"kserver/engine"
 	"kserver/netio"
 	"kserver/pagecache"
@@ -263,9 +264,9 @@ func topicLookup(t testing.TB) time.Duration {
 
 // sessionLookup measures the start of an incremental fetch, with 1,000 sessions in the cache.
 func sessionLookup(t testing.TB) time.Duration {
-	heads := make([]replica.FetchHead, 1000)
-	cache := replica.NewSessionCache(len(heads), time.Now)
-	var x replica.FetchContext
+	heads := make([]session.Head, 1000)
+	cache := session.NewCache(session.Config{Slots: len(heads), Now: time.Now})
+	var x session.Fetch
 	next := func(i int) {
 		h := &heads[i%len(heads)]
 		if err := cache.Begin(h, &x); err != nil {
@@ -274,7 +275,7 @@ func sessionLookup(t testing.TB) time.Duration {
 		h.SessionID, h.SessionEpoch, h.Partitions = x.SessionID(), h.SessionEpoch+1, nil
 	}
 	for i := range heads {
-		heads[i].Partitions = []replica.FetchPartition{{SessionKey: replica.SessionKey{Topic: "events"}}}
+		heads[i].Partitions = []session.Partition{{Key: session.Key{Topic: "events"}}}
 		next(i)
 	}
 	return timeEach(next)

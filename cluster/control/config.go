@@ -163,8 +163,6 @@ func (c *Config) checkClusterID(id string) error {
 type Replicas interface {
 	membership.Leaders
 	DrainAll(timeout time.Duration, done func())
-	RefusedBy(broker int32)
-	Contacts() []metadata.Contact
 	DamageReports() []metadata.DamageReport
 	OutOfSpace() []metadata.LogEnd
 	LogEnds(questions []metadata.LogEnd) []metadata.LogEnd

@@ -32,7 +32,7 @@ func (p *Plane) PeerDisconnected(to peer.Node, class string) {
 	}
 	if p.cfg.Broker.Roles.Broker && p.detector.suspects.add(to.ID) {
 		p.detector.probe(to.ID, func(id int32, _ int64) { // this broker is only a witness: the heartbeats may still flow
-			p.cfg.Replicas().RefusedBy(id)
+			p.cfg.Replicas().Lease().Contacts().RefusedBy(id)
 			p.Heartbeat()
 		})
 	}

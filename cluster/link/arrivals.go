@@ -7,8 +7,8 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
-	"kserver/cluster/replica"
 	"kserver/internal/serial"
+	"kserver/protocol"
 )
 
 // prepare positions the cursors of the arrivals. It asks their leaders, also if the fetcher reads from a follower.
@@ -23,8 +23,8 @@ func (f *fetcher) prepare(t *serial.Task) (arrived []*feed) {
 	}
 	s := f.l.source
 	settings, err := s.settings(t, slices.Compact(slices.Sorted(slices.Values(names))))
-	starts := s.listOffsets(t, f.on.class, routes, replica.EarliestTimestamp)
-	ends := s.listOffsets(t, f.on.class, routes, replica.LatestTimestamp)
+	starts := s.listOffsets(t, f.on.class, routes, protocol.EarliestTimestamp)
+	ends := s.listOffsets(t, f.on.class, routes, protocol.LatestTimestamp)
 	for _, e := range arrived {
 		theirs, settingsErr := settings.get(e.route.Topic)
 		start, startErr := starts.get(e.route.Partition)

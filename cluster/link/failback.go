@@ -107,7 +107,7 @@ func (m *Manager) localEnds(t *serial.Task, partitions []operations.Partition) (
 		if p, err := m.cfg.Replicas.Partition(name.Topic, name.Index); err == nil {
 			end = serial.Within(t, reportTimeout, end, func(done func(int64)) {
 				m.disk(p.Log().Dir()).Post(func() {
-					found, _ := p.ListOffset(replica.LatestTimestamp, replica.AnyEpoch, replica.ReadLogEnd) // -1 after an error
+					found, _ := p.ListOffset(protocol.LatestTimestamp, replica.AnyEpoch, replica.ReadLogEnd) // -1 after an error
 					if p.Log().FirstOpenTxnOffset() != math.MaxInt64 {
 						found.Offset = operations.Unknown
 					}

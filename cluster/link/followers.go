@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
-	"kserver/cluster/replica"
 	"kserver/internal/serial"
+	"kserver/protocol"
 )
 
 // With client.rack, the source's leader may send a partition to a follower in that rack (KIP-392). A follower only supplies records.
@@ -67,8 +67,8 @@ func (f *fetcher) confirm(t *serial.Task) {
 			trimmed = append(trimmed, e.route)
 		}
 	}
-	ends := f.l.source.listOffsets(t, f.on.class, all, replica.LatestTimestamp)
-	starts := f.l.source.listOffsets(t, f.on.class, trimmed, replica.EarliestTimestamp)
+	ends := f.l.source.listOffsets(t, f.on.class, all, protocol.LatestTimestamp)
+	starts := f.l.source.listOffsets(t, f.on.class, trimmed, protocol.EarliestTimestamp)
 	for _, e := range f.feeds {
 		if end, err := ends.get(e.route.Partition); err != nil {
 			e.err = err

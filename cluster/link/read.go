@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/replica"
 	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -52,8 +51,8 @@ func (l *link) read(t *serial.Task, m *mirror, req *operations.ReadLinkSource) (
 	if wait := s.pause(on); wait > 0 {
 		return &operations.SourceRecords{WaitMs: wait.Milliseconds() + 1}, nil
 	}
-	start, startErr := s.listOffsets(t, readClass, []route{r}, replica.EarliestTimestamp).get(r.Partition)
-	end, err := s.listOffsets(t, readClass, []route{r}, replica.LatestTimestamp).get(r.Partition)
+	start, startErr := s.listOffsets(t, readClass, []route{r}, protocol.EarliestTimestamp).get(r.Partition)
+	end, err := s.listOffsets(t, readClass, []route{r}, protocol.LatestTimestamp).get(r.Partition)
 	records := &operations.SourceRecords{Start: start, End: end}
 	if err = cmp.Or(startErr, err); err != nil || max(req.Offset, start) >= end {
 		return records, err

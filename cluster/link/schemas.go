@@ -7,7 +7,6 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
-	"kserver/cluster/replica"
 	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -65,7 +64,7 @@ func (l *link) planSchemas(t *serial.Task, c *catalog, returning *failback, want
 	if err != nil {
 		return err
 	}
-	start, err := l.source.listOffsets(t, "offsets", []route{r}, replica.EarliestTimestamp).get(key)
+	start, err := l.source.listOffsets(t, "offsets", []route{r}, protocol.EarliestTimestamp).get(key)
 	if err == nil && start > 0 {
 		return fmt.Errorf("the source has deleted its records before offset %d", start)
 	}

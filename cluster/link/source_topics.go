@@ -11,7 +11,6 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
-	"kserver/cluster/replica"
 	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -248,7 +247,7 @@ func (s *source) ends(t *serial.Task, mirrors []*mirror) (offsets, error) {
 			}
 		}
 	}
-	ends := s.listOffsets(t, "offsets", routes, replica.LatestTimestamp)
+	ends := s.listOffsets(t, "offsets", routes, protocol.LatestTimestamp)
 	maps.Copy(ends.errs, unrouted)
 	return ends, nil
 }

@@ -17,6 +17,7 @@ import (
 	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/cluster/replica/session"
 	"kserver/engine"
 	"kserver/internal/lag"
 	"kserver/netio"
@@ -62,7 +63,7 @@ type Sources struct {
 	Logins            func() map[string]int64 // SASL logins, by result
 	Requests          *handlers.Metrics
 	Replicas          *replica.Manager
-	Sessions          *replica.SessionCache
+	Sessions          *session.Cache
 	Logs              *engine.LogManager
 	Warmer            *pagecache.Warmer // nil if page cache warming is disabled
 	Groups            *group.Coordinator

@@ -21,7 +21,7 @@ func (c *catalogue) topics(src *Sources) {
 		s.count(leaders, int64(n.Leaders))
 		s.count(under, int64(n.UnderReplicated))
 		s.count(underMin, int64(n.UnderMinISR))
-		s.flag(lapsed, src.Replicas.LeaseLapsed())
+		s.flag(lapsed, src.Replicas.Lease().Lapsed())
 		for _, t := range src.Replicas.Traffic() {
 			s.count(in, t.BytesIn, t.Topic)
 			s.count(out, t.BytesOut, t.Topic)

@@ -3,7 +3,8 @@ package replica
 import "kserver/engine"
 
 // An AppendGroup holds back the commit round and the followers' fetches until all partitions of one
-// produce request or fetch response are appended. Otherwise the first append would start both at once,
+// produce request, or of one response to a link, are
+// appended. Otherwise the first append would start both at once,
 // and the other partitions would wait for that sync on every replica, and then for their own.
 //
 // The zero value is ready to use. A group is not safe for concurrent use.
@@ -12,10 +13,6 @@ type AppendGroup struct {
 	replicated []*Partition // their followers are not signalled yet
 	bytes      int          // appended since the last Flush
 }
-
-// appendGroupBytes is how much a group holds back at most. Writing this much takes about as long as a
-// sync, so the disk and the followers may as well begin while the rest is written.
-const appendGroupBytes = 1 << 20
 
 // Append is like Partition.Append. The caller must call Flush before it waits for anything.
 func (g *AppendGroup) Append(p *Partition, batch []byte, leaderEpoch int32, allAcks bool, o engine.AppendOptions) (engine.AppendInfo, error) {
@@ -28,15 +25,8 @@ func (g *AppendGroup) Append(p *Partition, batch []byte, leaderEpoch int32, allA
 	return info, err
 }
 
-// appendAsFollower is like Append, for fetched batches.
-func (g *AppendGroup) appendAsFollower(p *Partition, batches []byte, leaderEpoch int32) (engine.AppendInfo, error) {
-	info, err := g.commits.AppendAsFollower(p.log, batches, leaderEpoch)
-	g.added(len(batches))
-	return info, err
-}
-
 func (g *AppendGroup) added(bytes int) {
-	if g.bytes += bytes; g.bytes >= appendGroupBytes {
+	if g.bytes += bytes; g.bytes >= engine.CommitGroupBytes {
 		g.Flush()
 	}
 }

@@ -1,8 +1,10 @@
-package replica
+package replica_test
 
 import (
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
 
 	"kserver/engine"
 	"kserver/protocol/recordbatch"
@@ -50,7 +52,7 @@ func TestAppendGroup(t *testing.T) {
 
 	appendToAll(func() []byte {
 		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{PartitionLeaderEpoch: -1})
-		b.Append(s.clock.Now().UnixMilli(), nil, make([]byte, appendGroupBytes/2))
+		b.Append(s.clock.Now().UnixMilli(), nil, make([]byte, engine.CommitGroupBytes/2))
 		batch, err := b.Build()
 		if err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"errors"
@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
@@ -75,7 +77,7 @@ func (s compactedTopic) compact() {
 
 // batches reads the log of a broker.
 func (s compactedTopic) batches(id int32) (all []recordbatch.Batch) {
-	log := s.replica(id).log
+	log := s.replica(id).Log()
 	for offset, end := int64(0), log.LogEndOffset(); offset < end; {
 		info, err := log.Read(offset, 1, end, true)
 		if err != nil {
@@ -191,13 +193,13 @@ func TestFirstCopySurvivesLeaderChange(t *testing.T) {
 	s.nodes[2].fs = vfs.NewMem()
 	s.run(time.Second)
 	s.restart(3)
-	log := s.replica(3).log
+	log := s.replica(3).Log()
 	for i := 0; log.LogEndOffset() == 0 && i < 100_000; i++ {
 		s.run(10 * time.Microsecond)
 	}
 	s.crash(1)
 	s.run(time.Second)
-	if end := s.replica(2).log.LogEndOffset(); log.LogEndOffset() != end {
+	if end := s.replica(2).Log().LogEndOffset(); log.LogEndOffset() != end {
 		t.Fatalf("broker 3 has %d of %d offsets", log.LogEndOffset(), end)
 	}
 	if keys := s.keys(3); slices.Contains(keys, "deleted") && len(s.deletions(3)) == 0 {
@@ -221,7 +223,7 @@ func (s compactedTopic) crashDuringFirstCopy() {
 	s.nodes[2].fs = vfs.NewMem()
 	s.run(time.Second)
 	s.restart(3)
-	for i := 0; s.replica(3).log.DurableEndOffset() == 0 && i < 100_000; i++ {
+	for i := 0; s.replica(3).Log().DurableEndOffset() == 0 && i < 100_000; i++ {
 		s.run(10 * time.Microsecond)
 	}
 	s.crash(3)
@@ -231,7 +233,7 @@ func (s compactedTopic) crashDuringFirstCopy() {
 func (s compactedTopic) restartKeepsLog() {
 	s.t.Helper()
 	s.restart(3)
-	log := s.replica(3).log
+	log := s.replica(3).Log()
 	had := log.LogEndOffset()
 	for i := 0; !slices.Contains(s.state(0).ISR, 3); i++ {
 		if end := log.LogEndOffset(); had == 0 || end < had || i == 200_000 {
@@ -320,15 +322,15 @@ func TestPartialCopyIsNotServedAfterCrash(t *testing.T) {
 	s.crash(3)
 	s.run(time.Second)
 	// The log is now like that of a leader that has copied a part of a snapshot.
-	w := s.replica(1).log.AsLeader(s.state(0).LeaderEpoch)
+	w := s.replica(1).Log().AsLeader(s.state(0).LeaderEpoch)
 	if err := errors.Join(w.BeginFirstCopy(), w.EndFirstCopy(), w.BeginFirstCopy()); err != nil { // the end syncs
 		t.Fatal(err)
 	}
 	s.crash(1)
 	s.restart(1)
 	s.run(time.Second)
-	if p := s.replica(1); p.log.LogEndOffset() != 1 || !p.Restoring() {
-		t.Errorf("the log ends at %d, and waits for the rest: %v", p.log.LogEndOffset(), p.Restoring())
+	if p := s.replica(1); p.Log().LogEndOffset() != 1 || !p.Restoring() {
+		t.Errorf("the log ends at %d, and waits for the rest: %v", p.Log().LogEndOffset(), p.Restoring())
 	}
 }
 
@@ -364,7 +366,7 @@ func TestPowerLossDoesNotCopyAgain(t *testing.T) {
 	s := newCompactedTopic(t)
 	s.losePowerUnsynced(func() {})
 	s.restartKeepsLog()
-	if s.replica(3).log.Completeness().State != engine.Complete {
+	if s.replica(3).Log().Completeness().State != engine.Complete {
 		t.Error("the log is still marked after it has caught up")
 	}
 }

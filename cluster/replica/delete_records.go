@@ -49,7 +49,7 @@ func (m *Manager) DeleteRecords(deletions []Deletion, timeout time.Duration) {
 func (p *Partition) awaitLowWatermark(start int64, timeout time.Duration, done func(int64, *protocol.Error)) {
 	d := &deletion{p: p, done: done}
 	p.mu.Lock()
-	if !p.state.leading { // the new leader may still have the records
+	if !p.state.Leads() { // the new leader may still have the records
 		p.mu.Unlock()
 		done(-1, errNotLeader)
 		return
@@ -59,12 +59,12 @@ func (p *Partition) awaitLowWatermark(start int64, timeout time.Duration, done f
 		d.Reached(0, nil)
 		return
 	}
-	if p.state.asLeader == nil { // the log was truncated while this broker was a follower
+	if !p.state.HasFollowers() { // the log was truncated while this broker was a follower
 		p.mu.Unlock()
 		done(-1, errNotLeader)
 		return
 	}
-	p.state.asLeader.deletions.Wait(start, d, 0)
+	p.state.Waiters().Deletions.Wait(start, d, 0)
 	p.mu.Unlock()
 	p.m.cfg.Clock.AfterFunc(timeout, func() { d.Reached(0, errDeletionTimedOut) })
 }
@@ -113,35 +113,28 @@ func (p *Partition) CheckTrim() *protocol.Error {
 // lowWatermark returns the lowest log start offset among the live replicas, or -1 if one of them has
 // not reported its offset yet. Called with mu held.
 func (p *Partition) lowWatermark() int64 {
-	low := p.log.LogStartOffset()
-	if p.state.asLeader == nil {
-		return low
-	}
 	image := p.m.cfg.Image()
-	for i := range p.state.asLeader.followers {
-		f := &p.state.asLeader.followers[i]
-		if b, ok := image.Broker(f.id); ok && b.Active() {
-			low = min(low, f.start)
-		}
-	}
-	return low
+	return min(p.log.LogStartOffset(), p.state.LowestLogStart(func(id int32) bool {
+		b, ok := image.Broker(id)
+		return ok && b.Active()
+	}))
 }
 
 // takeCompletedDeletions removes and returns the deletions that all live replicas have applied.
 // Called with mu held.
 func (p *Partition) takeCompletedDeletions() *purgatory.Waiters {
-	if p.state.asLeader == nil || p.state.asLeader.deletions.Len() == 0 {
-		return nil
+	if w := p.state.Waiters(); w != nil && w.Deletions.Len() > 0 {
+		return w.Deletions.Take(p.lowWatermark())
 	}
-	return p.state.asLeader.deletions.Take(p.lowWatermark())
+	return nil
 }
 
-// allDeletions removes and returns all pending deletions.
-func (o *leaderState) allDeletions() *purgatory.Waiters {
-	if o == nil {
-		return nil
+// takeAllDeletions removes and returns all pending deletions. Called with mu held.
+func (p *Partition) takeAllDeletions() *purgatory.Waiters {
+	if w := p.state.Waiters(); w != nil {
+		return w.Deletions.TakeAll()
 	}
-	return o.deletions.TakeAll()
+	return nil
 }
 
 // deletion is a DeleteRecords request that waits for the followers.

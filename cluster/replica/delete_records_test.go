@@ -1,9 +1,11 @@
-package replica
+package replica_test
 
 import (
 	"syscall"
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
 
 	"kserver/engine/vfs"
 	"kserver/protocol"
@@ -26,36 +28,20 @@ func TestDeleteRecordsLosesLeadership(t *testing.T) {
 	s.produce(0)
 	s.run(100 * time.Millisecond)
 	p, _ := s.nodes[0].m.Partition("t", 0)
-	p.log.SetDurableListener(afterLogStart{p, func() {
-		p.log.SetDurableListener(p)
+	p.Log().SetDurableListener(afterLogStart{p, func() {
+		p.Log().SetDurableListener(p)
 		next := *s.state(0)
 		next.Leader, next.LeaderEpoch = 2, next.LeaderEpoch+1
-		p.follow(&next, &Leadership{Leader: next.Leader, LeaderEpoch: next.LeaderEpoch})
-		if err := p.log.AsFollower(next.LeaderEpoch).TruncateFullyAndStartAt(0); err != nil {
+		p.Assign(&next, &s.settings)
+		if err := p.Log().AsFollower(next.LeaderEpoch).TruncateFullyAndStartAt(0); err != nil {
 			t.Fatal(err)
 		}
 	}})
 	var got *protocol.Error
-	p.deleteRecords(1, time.Second, func(_ int64, err *protocol.Error) { got = err })
-	if got != errNotLeader {
+	p.DeleteRecords(1, time.Second, func(_ int64, err *protocol.Error) { got = err })
+	if got == nil || got.Code != protocol.NotLeaderOrFollower {
 		t.Errorf("the answer is %v", got)
 	}
-}
-
-// deleteBelow raises the log start offset without waiting for the followers.
-func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
-	start, err := p.checkDeletion(offset)
-	if err != nil {
-		return -1, err
-	}
-	if err := p.log.SetLogStartOffset(start); err != nil {
-		return -1, KafkaError(err)
-	}
-	return start, nil
-}
-
-func (p *Partition) deleteRecords(offset int64, timeout time.Duration, done func(int64, *protocol.Error)) {
-	p.m.DeleteRecords([]Deletion{{p, offset, done}}, timeout)
 }
 
 // A follower that cannot append still applies a new log start offset, so that retention can free its disk.
@@ -69,11 +55,11 @@ func TestDeleteRecordsReachesAFullFollower(t *testing.T) {
 	s.nodes[1].disk.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "*.log", Err: syscall.ENOSPC})
 	s.produce(0)
 	s.run(100 * time.Millisecond)
-	if _, err := s.replicaOn(1).deleteBelow(2); err != nil {
+	if _, err := s.replicaOn(1).DeleteBelow(2); err != nil {
 		t.Fatal(err)
 	}
 	s.run(3 * time.Second)
-	if log := s.replicaOn(2).log; log.LogStartOffset() != 2 || log.LogEndOffset() != 3 {
+	if log := s.replicaOn(2).Log(); log.LogStartOffset() != 2 || log.LogEndOffset() != 3 {
 		t.Errorf("the follower has [%d, %d), want [2, 3)", log.LogStartOffset(), log.LogEndOffset())
 	}
 }

@@ -9,20 +9,20 @@
 // Consumers see the records below the high watermark, which is the lowest durable end offset among the
 // in-sync replicas. With one replica it is the log's own durable end offset. acks=all waits for the
 // high watermark; acks=1 waits for the leader's own disk, and also for the followers while the leader has no
-// lease (lease.go) or is about to hand over (drain.go).
+// lease (lapse.go) or is about to hand over (drain.go).
 //
 // # Replicas
 //
-// The metadata decides which partitions this broker hosts and which it leads (Manager.Apply). The
-// leader's view of its followers, and the decisions that depend on it, are in replication, a pure
-// state machine. Partition adds a lock, the log and the waiters. The log itself rejects changes from
-// any leader epoch but the current one, so appends do not need the Partition's lock.
+// The metadata decides which partitions this broker hosts and which it leads (Manager.Apply). Four packages do the rest:
 //
-// A follower's fetch offset tells the leader how far the follower has synced, even while it reads
-// ahead of that (fetcher_sync.go). An append wakes waiting followers before the leader syncs it, so the
-// disks of all replicas work in parallel. The partitions of one request share a fetch and a sync
-// (append_group.go). Those of one leader are divided among several fetchers (fetchers.go), and those
-// that lag have separate connections, so that producers do not wait for old records (fetcher.go).
+//	state     a pure state machine for the high watermark, the ISR and drains; Partition adds a lock, the log and the waiters
+//	lease     the lease, and the contacts with other brokers
+//	fetcher   a follower's side; it sees a Partition through follower.go
+//	session   fetch sessions; it is above this package, and watches partitions as any fetch does
+//
+// The log itself rejects changes from any leader epoch but the current one, so appends do not need the Partition's lock. An append
+// wakes waiting followers before the leader syncs it, so the disks of all replicas work in parallel. The partitions of one request
+// share a fetch and a sync (append_group.go).
 //
 // While the ISR is smaller than min.insync.replicas, the high watermark does not advance. A replica that
 // leaves the ISR during that time therefore has all committed records, and may lead later (KIP-966).

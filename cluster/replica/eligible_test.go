@@ -1,8 +1,10 @@
-package replica
+package replica_test
 
 import (
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
 
 	"kserver/cluster/metadata"
 	"kserver/engine"

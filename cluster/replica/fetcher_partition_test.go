@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"testing"
@@ -28,7 +28,7 @@ func divergeUncleanly(t *testing.T, earlier int, start int64) *simulation {
 	leadAlone(2, earlier)
 	s.crash(2)
 	leadAlone(1, 3)
-	if err := s.replicaOn(1).log.SetLogStartOffset(start); err != nil {
+	if err := s.replicaOn(1).Log().SetLogStartOffset(start); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.nodes[0].logs.Checkpoint(); err != nil {

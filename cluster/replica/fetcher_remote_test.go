@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"errors"
@@ -6,6 +6,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
+	"kserver/cluster/replica/fetcher"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,7 +18,7 @@ import (
 )
 
 // ReadState implements RemoteStates.
-func (s *simulation) ReadState(_ [16]byte, _ int32, done func(*RemoteState, error)) {
+func (s *simulation) ReadState(_ [16]byte, _ int32, done func(*fetcher.RemoteState, error)) {
 	s.clock.AfterFunc(5*time.Millisecond, func() {
 		if s.remote == nil {
 			done(nil, errors.New("the store is down"))
@@ -45,9 +48,9 @@ func (s *simulation) replicaOn(id int32) *Partition {
 }
 
 // tierTen commits ten records on a leader, and moves its whole log to tiered storage.
-func (s *simulation) tierTen(leader int32) *RemoteState {
+func (s *simulation) tierTen(leader int32) *fetcher.RemoteState {
 	s.t.Helper()
-	log := s.replicaOn(leader).log
+	log := s.replicaOn(leader).Log()
 	for range 10 {
 		s.produce(0)
 	}
@@ -65,7 +68,7 @@ func (s *simulation) tierTen(leader int32) *RemoteState {
 		s.t.Fatal(err)
 	}
 	maps.DeleteFunc(s.acked[0], func(offset int64, _ string) bool { return offset < sealed.End })
-	return &RemoteState{End: sealed.End, LastEpoch: log.LatestEpoch(), Epochs: sealed.Epochs, Producers: sealed.Producers}
+	return &fetcher.RemoteState{End: sealed.End, LastEpoch: log.LatestEpoch(), Epochs: sealed.Epochs, Producers: sealed.Producers}
 }
 
 // simulateTiered returns three brokers with a tiered partition, of which broker 3 is down.
@@ -80,7 +83,7 @@ func simulateTiered(t *testing.T) *simulation {
 // expectReplica checks the log start, local log start and log end offsets of a replica.
 func (s *simulation) expectReplica(id int32, inSync bool, offsets ...int64) {
 	s.t.Helper()
-	log := s.replicaOn(id).log
+	log := s.replicaOn(id).Log()
 	got := []int64{log.LogStartOffset(), log.LocalLogStartOffset(), log.LogEndOffset()}
 	if isr := s.state(0).ISR; !slices.Equal(got, offsets) || slices.Contains(isr, id) != inSync {
 		s.t.Fatalf("broker %d has the offsets %v and the ISR is %v, want %v and in sync: %v", id, got, isr, offsets, inSync)
@@ -91,14 +94,14 @@ func TestFollowerRestartsAfterRemoteRecords(t *testing.T) {
 	s := simulateTiered(t)
 	behind := s.tierTen(1)
 	state := s.tierTen(1)
-	if _, err := s.replicaOn(1).deleteBelow(4); err != nil {
+	if _, err := s.replicaOn(1).DeleteBelow(4); err != nil {
 		t.Fatal(err)
 	}
 	s.produce(0)
 	s.restart(3)
 	otherEpoch, tooLong := *state, *state
 	otherEpoch.LastEpoch, otherEpoch.Epochs, tooLong.End = 0, []engine.EpochEntry{{}}, 30
-	for _, s.remote = range []*RemoteState{nil, &otherEpoch, &tooLong} {
+	for _, s.remote = range []*fetcher.RemoteState{nil, &otherEpoch, &tooLong} {
 		s.run(1500 * time.Millisecond)
 		s.expectReplica(3, false, 4, 4, 4)
 	}
@@ -111,7 +114,7 @@ func TestFollowerRestartsAfterRemoteRecords(t *testing.T) {
 	s.check(true)
 
 	low := int64(-1)
-	s.replicaOn(1).deleteRecords(15, time.Second, func(lowWatermark int64, _ *protocol.Error) { low = lowWatermark })
+	s.replicaOn(1).DeleteRecords(15, time.Second, func(lowWatermark int64, _ *protocol.Error) { low = lowWatermark })
 	s.run(time.Second)
 	if s.expectReplica(3, true, 15, 20, 21); low != 15 {
 		t.Errorf("the low watermark is %d, want 15", low)

@@ -1,9 +1,11 @@
-package replica
+package replica_test
 
 import (
 	"slices"
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
@@ -37,7 +39,7 @@ func TestFollowerFetchesWhileItSyncs(t *testing.T) {
 			s.produce(0)
 			s.run(5 * time.Millisecond)
 		}
-		if end := follower.log.LogEndOffset(); end != fetched || leader.HighWatermark() != 1 || s.total != 1 {
+		if end := follower.Log().LogEndOffset(); end != fetched || leader.HighWatermark() != 1 || s.total != 1 {
 			t.Errorf("fetched %d, want %d; high watermark %d, %d acknowledged", end, fetched, leader.HighWatermark(), s.total)
 		}
 		s.idleDisks = nil
@@ -48,7 +50,7 @@ func TestFollowerFetchesWhileItSyncs(t *testing.T) {
 }
 
 func TestUnsyncedBytesAreBounded(t *testing.T) {
-	const size = maxUnsyncedBytes / 8
+	const size = 4 << 20 / 8 // of the fetcher's limit
 	s, leader, follower := withSlowSync(t, func(s *simulation) {
 		s.settings.Log.SegmentBytes = 1 << 30
 		for _, n := range s.nodes {
@@ -64,7 +66,7 @@ func TestUnsyncedBytesAreBounded(t *testing.T) {
 		}
 		s.run(5 * time.Millisecond)
 	}
-	if n := follower.log.LogEndOffset() - follower.log.DurableEndOffset(); n != 8 {
+	if n := follower.Log().LogEndOffset() - follower.Log().DurableEndOffset(); n != 8 {
 		t.Errorf("%d batches are unsynced", n)
 	}
 }
@@ -92,44 +94,4 @@ func TestFollowerThatIsAlwaysSyncing(t *testing.T) {
 	load("cut off", false)
 	s.net.Heal()
 	load("healed", true)
-}
-
-// TestLateSyncReport: a report is not ordered with the fetches, so it never lowers the offset, and does not
-// vouch for a follower outside the ISR, which may have truncated its log since.
-func TestLateSyncReport(t *testing.T) {
-	r := replication{self: 1, minISR: 1}
-	r.lead(&metadata.Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}}, 100, 0)
-	for id, want := range map[int32]int64{2: 80, 3: 50} {
-		r.fetched(id, 7, 0, 50, 90, 100, 0)
-		f := r.asLeader.find(id)
-		f.reported(7, 80)
-		f.reported(7, 60)
-		f.reported(6, 90)
-		if r.fetched(id, 7, 0, 50, 90, 100, 0); f.end != want {
-			t.Errorf("follower %d has synced %d, want %d", id, f.end, want)
-		}
-	}
-}
-
-func TestFetchSize(t *testing.T) {
-	s := simulate(t, 1, 3, 1)
-	s.run(time.Second)
-	m := s.nodes[1].m
-	m.cfg.Replication.FetchMaxBytes, m.cfg.Replication.LargeFetchBytes = 1, 4
-	p, _ := m.Partition("t", 0)
-	f := newFetcher(m, 1, 0)
-	part := f.takeOver(p, 0)
-	asked := func() int32 { return f.newRequest([]*fetcherPartition{part}).Topics[0].Partitions[0].PartitionMaxBytes }
-	for _, step := range []struct {
-		lag       int64
-		throttled bool
-		want      int32
-	}{{100, false, 1}, {90, false, 1}, {95, false, 4}, {50, false, 4}, {60, true, 1}, {40, false, 1}, {0, false, 4}} {
-		if part.size = part.size.after(step.lag, step.throttled); asked() != step.want {
-			t.Errorf("%+v: asks for %d", step, asked())
-		}
-	}
-	if f.markAllChanged(); asked() != 1 {
-		t.Error("a new session begins with a large fetch")
-	}
 }

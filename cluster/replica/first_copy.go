@@ -3,21 +3,26 @@ package replica
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/replica/fetcher"
 	"kserver/engine"
 	"kserver/protocol"
 )
 
-// mayContinue reports whether this follower may append a response from the leader of epoch.
-// If not, it must copy the partition again from the start. It may block on the disk.
-func (p *Partition) mayContinue(epoch int32, data *kmsg.FetchResponseTopicPartition) (_ bool, err error) {
+// Admit decides whether a response may continue a compacted log, and marks an unfinished copy.
+func (p follower) Admit(epoch int32, data *kmsg.FetchResponseTopicPartition) (_ fetcher.Verdict, err error) {
 	if !p.log.Config().Compact {
-		return true, nil
+		return fetcher.Append, nil
 	}
 	w, highWatermark, batches := p.log.AsFollower(epoch), p.copyEnd(data.HighWatermark), data.RecordBatches
 	predates := p.log.LatestEpoch() < p.assignedIn.Load() && !p.gapsAreTheSources(epoch, highWatermark, batches)
 	switch holdingsOf(p.log).asFollower(epoch, highWatermark, predates, p.mayBeOldCopy(protocol.ReplicatedTo(data)), batches) {
 	case startAgain:
-		return false, nil
+		// What may be an old copy is saved if the leader has the only other one, which may be damaged without knowing.
+		lastSpare := p.leadership.Load().ISR == 1 && p.log.Completeness().State != engine.Copying
+		if lastSpare && p.mayBeOldCopy(protocol.ReplicatedTo(data)) {
+			return fetcher.SaveAndStartAgain, nil
+		}
+		return fetcher.StartAgain, nil
 	case beginCopy:
 		err = w.BeginFirstCopy()
 	case beginDoubt:
@@ -26,16 +31,16 @@ func (p *Partition) mayContinue(epoch int32, data *kmsg.FetchResponseTopicPartit
 		err = w.EndFirstCopy()
 	}
 	if err != nil {
-		return false, err
+		return fetcher.StartAgain, err
 	}
 	assertHoldings(1, p.log, w, func(h holdings) bool { return h.State != engine.Copying || h.Epoch == epoch })
 	assertHoldings(2, p.log, w, func(h holdings) bool { return h.State != engine.NeverWritten || h.end >= highWatermark })
-	return true, nil
+	return fetcher.Append, nil
 }
 
 // mayBeOldCopy reports whether this follower may lack records that all replicas once had. Those end at replicatedTo.
 // If the leader does not know that offset, every crash counts, until the replica has served or taken a response.
-func (p *Partition) mayBeOldCopy(replicatedTo int64) bool {
+func (p follower) mayBeOldCopy(replicatedTo int64) bool {
 	l := p.leadership.Load()
 	switch {
 	case l.LeaderDamaged: // this log must stay: it may have the only good copy of some records
@@ -50,13 +55,13 @@ func (p *Partition) mayBeOldCopy(replicatedTo int64) bool {
 
 // copyEnd returns the offset at which a first copy is complete. The followers of a restored partition are in the ISR from the
 // start, so its high watermark does not get ahead of them.
-func (p *Partition) copyEnd(highWatermark int64) int64 {
+func (p follower) copyEnd(highWatermark int64) int64 {
 	return max(highWatermark, p.leadership.Load().RestoreTo)
 }
 
-// endFirstCopy removes the mark as soon as the copy has reached the high watermark, and so before the replica
+// Appended removes the mark as soon as the copy has reached the high watermark, and so before the replica
 // can join the ISR. A leader with the mark would wait for the store, and a reassignment may elect it at once.
-func (p *Partition) endFirstCopy(epoch int32, highWatermark int64) error {
+func (p follower) Appended(epoch int32, highWatermark int64) error {
 	if p.m.cfg.Restore == nil {
 		return nil
 	}
@@ -70,10 +75,11 @@ func (p *Partition) endFirstCopy(epoch int32, highWatermark int64) error {
 // is reopened.
 func (m *Manager) mayBeShort(tp engine.TopicPartition) bool {
 	logs := m.cfg.Logs
-	return logs.MayHaveLostRecords(tp) || logs.PreviousBrokerEpoch() < 0 && logs.TrackedBrokerEpoch() < 0
+	noEvidence := logs.PreviousBrokerEpoch() < 0 && logs.TrackedBrokerEpoch() < 0 // of how the last run has ended
+	return logs.MayHaveLostRecords(tp) || noEvidence
 }
 
-// markShort marks a compacted log that may have lost records, for mayContinue. The mark is on disk,
+// markShort marks a compacted log that may have lost records, for Admit. The mark is on disk,
 // because the evidence of the loss is discarded once it has been reported to the controller.
 func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
 	h := holdingsOf(log)
@@ -93,8 +99,8 @@ func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
 // markReplaced marks a new log of a partition that is older than it, for Restoration.Lost. The mark ends when the
 // replica has heard from a leader or from the bucket. Only two topics treat a lost partition differently from an unused one.
 func (m *Manager) markReplaced(log *engine.Log, tp engine.TopicPartition) {
-	if m.cfg.Restore == nil || tp.Topic != protocol.ConsumerOffsetsTopic && tp.Topic != protocol.SchemasTopic ||
-		log.Completeness().State != engine.NeverWritten {
+	lossMatters := tp.Topic == protocol.ConsumerOffsetsTopic || tp.Topic == protocol.SchemasTopic
+	if m.cfg.Restore == nil || !lossMatters || log.Completeness().State != engine.NeverWritten {
 		return
 	}
 	if err := log.Unreplicated().MarkMaybeShort(); err != nil {

@@ -5,16 +5,6 @@ import (
 	"kserver/protocol"
 )
 
-// Special timestamps that a ListOffsets request may use instead of a time.
-const (
-	LatestTimestamp                = -1
-	EarliestTimestamp              = -2
-	MaxTimestamp                   = -3 // KIP-734
-	EarliestLocalTimestamp         = -4 // KIP-405
-	LatestTieredTimestamp          = -5 // KIP-1005
-	EarliestPendingUploadTimestamp = -6 // KIP-1023
-)
-
 // OffsetAndTimestamp is the result of an offset lookup. Fields without a value are -1.
 type OffsetAndTimestamp struct {
 	Offset      int64
@@ -46,21 +36,21 @@ func (p *Partition) FindOffset(q *OffsetQuery, w RemoteWaiter) (OffsetAndTimesta
 	timestamp, iso := q.Timestamp, q.Isolation
 	bound := p.readBound(iso)
 	switch timestamp {
-	case LatestTimestamp:
+	case protocol.LatestTimestamp:
 		if iso != ReadLogEnd && p.HighWatermarkStale() {
 			return nothingFound, errOffsetNotAvailable
 		}
 		return OffsetAndTimestamp{Offset: bound, Timestamp: -1, LeaderEpoch: p.leadership.Load().LeaderEpoch}, nil
-	case EarliestTimestamp:
+	case protocol.EarliestTimestamp:
 		return p.atOffset(p.log.LogStartOffset()), nil
-	case EarliestLocalTimestamp:
+	case protocol.EarliestLocalTimestamp:
 		return p.atOffset(p.log.LocalLogStartOffset()), nil
-	case LatestTieredTimestamp:
+	case protocol.LatestTieredTimestamp:
 		return p.latestTiered(), nil
-	case EarliestPendingUploadTimestamp:
+	case protocol.EarliestPendingUploadTimestamp:
 		return p.earliestPendingUpload(bound), nil
 	}
-	if timestamp < 0 && timestamp != MaxTimestamp {
+	if timestamp < 0 && timestamp != protocol.MaxTimestamp {
 		return nothingFound, ErrUnsupportedTimestamp
 	}
 	found, ok, err := p.search(timestamp, bound, w)
@@ -85,7 +75,7 @@ func (p *Partition) atOffset(offset int64) OffsetAndTimestamp {
 	return OffsetAndTimestamp{Offset: offset, Timestamp: -1, LeaderEpoch: epoch}
 }
 
-// search finds the record for a timestamp (ms) or for MaxTimestamp in the whole log. It starts again if
+// search finds the record for a timestamp (ms) or for protocol.MaxTimestamp in the whole log. It starts again if
 // local segments were deleted meanwhile, because it may have missed their records.
 func (p *Partition) search(timestamp, bound int64, w RemoteWaiter) (found OffsetAndTimestamp, ok bool, err error) {
 	for {
@@ -103,7 +93,7 @@ func (p *Partition) search(timestamp, bound int64, w RemoteWaiter) (found Offset
 
 // searchLocal is search for the local segments.
 func (p *Partition) searchLocal(timestamp, bound int64) (found OffsetAndTimestamp, ok bool, err error) {
-	if timestamp == MaxTimestamp {
+	if timestamp == protocol.MaxTimestamp {
 		found.Offset, found.Timestamp, found.LeaderEpoch, ok, err = p.log.MaxTimestampOffset(bound)
 	} else {
 		found.Offset, found.Timestamp, found.LeaderEpoch, ok, err = p.log.OffsetForTimestamp(timestamp, bound)

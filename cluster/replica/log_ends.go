@@ -41,24 +41,24 @@ func (m *Manager) findLogEnd(e *metadata.LogEnd) {
 }
 
 // updateNote keeps the log's engine.LeaderNote up to date with a state of image, which may be nil. The replica has its new role.
-func (p *Partition) updateNote(state *metadata.Partition, image *metadata.MetadataImage) {
+func (p *Partition) updateNote(to *metadata.Partition, image *metadata.MetadataImage) {
 	switch self := p.m.cfg.NodeID; {
-	case len(state.ISR) == len(state.Replicas):
+	case len(to.ISR) == len(to.Replicas):
 		p.log.RemoveLeaderNote()
-	case state.Leader == self && image != nil:
+	case to.Leader == self && image != nil:
 		// A fenced broker may have just started on an old copy. The record that deposes it can follow in a later batch.
 		if b, registered := image.Broker(self); registered && !b.Fenced {
-			p.log.SetLeaderNote(len(state.ISR) == 1, state.LeaderEpoch, state.PartitionEpoch, image.Version, p.replicatedTo())
+			p.log.SetLeaderNote(len(to.ISR) == 1, to.LeaderEpoch, to.PartitionEpoch, image.Version, p.replicatedTo())
 		}
 	}
 }
 
-// replicatedTo is replication.replicatedTo, or else the value in the note.
+// replicatedTo is state.Replication.ReplicatedTo, or else the value in the note.
 func (p *Partition) replicatedTo() int64 {
 	note, _ := p.log.LeaderNote()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return cmp.Or(p.state.replicatedTo(), note.ReplicatedTo)
+	return cmp.Or(p.state.ReplicatedTo(), note.ReplicatedTo)
 }
 
 // noteSent adds to the note that a follower has been sent records, if its broker counts as down.
@@ -78,18 +78,4 @@ func (p *Partition) noteSent(follower int32) {
 	default:
 		p.log.NoteSent(p.log.LogEndOffset())
 	}
-}
-
-// OutOfSpace lists the in-sync followers whose last append found their disk full.
-func (m *Manager) OutOfSpace() (followers []metadata.LogEnd) {
-	m.outOfSpace.Range(func(key, _ any) bool {
-		part := key.(*fetcherPartition)
-		if state, l := part.p.assigned(); l.LeaderEpoch == part.epoch && slices.Contains(state.ISR, m.cfg.NodeID) {
-			id := metadata.PartitionID{TopicID: part.topic, Index: part.index}
-			followers = append(followers, metadata.LogEnd{PartitionID: id, LeaderEpoch: part.epoch})
-		}
-		return true
-	})
-	slices.SortFunc(followers, func(a, b metadata.LogEnd) int { return a.Compare(b.PartitionID) })
-	return followers
 }

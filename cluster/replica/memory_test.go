@@ -1,9 +1,12 @@
-package replica
+package replica_test
 
 import (
 	"runtime"
 	"sync"
 	"testing"
+
+	. "kserver/cluster/replica"
+	"kserver/cluster/replica/replicatest"
 
 	"kserver/engine"
 	"kserver/internal/testkit/heaptest"
@@ -23,7 +26,8 @@ func TestMemoryPerPartition(t *testing.T) {
 		t.Skip("the heap is another one under the race detector")
 	}
 	const partitions, batches, batchBytes = 400, 70, 4200 // more batches than an index keeps entries unwritten
-	m, parts := hosted(t, 32)
+	m := replicatest.NewBroker(t)
+	parts := m.Host(replicatest.NewTopic("t", testID, 32))
 	appendAll := func(sequence int32) {
 		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{
 			PartitionLeaderEpoch: -1, Producer: &recordbatch.Producer{ID: 7, BaseSequence: sequence},
@@ -43,13 +47,7 @@ func TestMemoryPerPartition(t *testing.T) {
 	appendAll(0) // allocates what all partitions share
 	warmScheduler()
 	before := heaptest.InUse()
-	cfg := engine.DefaultLogConfig()
-	cfg.FlushMessages = 1 << 40
-	if err := m.Apply(topicOf("many", [16]byte{2}, partitions), Settings{Log: cfg, MinISR: 1}, false); err != nil {
-		t.Fatal(err)
-	}
-	topic, _ := m.Topic("many")
-	parts = topic.Partitions
+	parts = m.Host(replicatest.NewTopic("many", [16]byte{2}, partitions))
 	check := func(state string, most int64) {
 		t.Helper()
 		if each := (heaptest.InUse() - before) / partitions; each > most {
@@ -66,7 +64,7 @@ func TestMemoryPerPartition(t *testing.T) {
 	}
 	check("busy", maxBusyBytes)
 	for range 2 { // the second finds that nothing was appended since the first
-		if err := m.cfg.Logs.Checkpoint(); err != nil {
+		if err := m.Logs.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -16,10 +16,13 @@ import (
 
 // The leader of a mirror gets its records from a cluster link, and from nobody else. Its followers replicate it as usual.
 
+// noCut is Mirrored.Cut while copying goes on.
+const noCut = math.MaxInt64
+
 // Mirrored is what requests need to know about a partition that is or was a mirror. It is zero for others.
 type Mirrored struct {
 	State operations.MirrorState
-	// FirstEpoch is metadata.Mirror.FirstEpoch. Cut is where copying has ended, or noCeiling.
+	// FirstEpoch is metadata.Mirror.FirstEpoch. Cut is where copying has ended, or noCut.
 	FirstEpoch int32
 	Cut        int64
 }
@@ -29,7 +32,7 @@ func (s *Settings) mirrored(index int32) Mirrored {
 	case int(index) < len(s.Cuts):
 		return Mirrored{s.Mirror.State, s.Mirror.FirstEpoch, s.Cuts[index].Offset}
 	case s.Mirror.ReadOnly():
-		return Mirrored{s.Mirror.State, s.Mirror.FirstEpoch, noCeiling}
+		return Mirrored{s.Mirror.State, s.Mirror.FirstEpoch, noCut}
 	}
 	return Mirrored{}
 }
@@ -37,7 +40,7 @@ func (s *Settings) mirrored(index int32) Mirrored {
 // foreignEnd returns the offset below which a local producer may have the id of another cluster's. The bucket does not say
 // whether a topic has been a mirror, so that includes all restored records.
 func (l *Leadership) foreignEnd() int64 {
-	if l.Mirror.Cut == noCeiling || planted.Is(planted.MirrorKeepsProducers) {
+	if l.Mirror.Cut == noCut || planted.Is(planted.MirrorKeepsProducers) {
 		return l.RestoreTo
 	}
 	return max(l.Mirror.Cut, l.RestoreTo)
@@ -68,14 +71,14 @@ func (m Mirrored) refusal() *protocol.Error {
 
 // gapsAreTheSources reports whether this follower of a mirror has all that its leader can have compacted. Unlike other leaders,
 // that of a mirror also appends gaps, and these must not make an in-sync follower discard its log.
-func (p *Partition) gapsAreTheSources(epoch int32, highWatermark int64, batches []byte) bool {
-	state, l := p.assigned()
+func (p follower) gapsAreTheSources(epoch int32, highWatermark int64, batches []byte) bool {
+	assignment, l := p.assigned()
 	if l.Mirror.State == "" {
 		return false
 	}
 	first, _, err := recordbatch.Next(batches)
 	uncommitted := err == nil && first.PartitionLeaderEpoch() == epoch && p.log.LogEndOffset() >= highWatermark
-	return slices.Contains(state.ISR, p.m.cfg.NodeID) || uncommitted // it may have joined the ISR without knowing
+	return slices.Contains(assignment.ISR, p.m.cfg.NodeID) || uncommitted // it may have joined the ISR without knowing
 }
 
 // Mirror is the link's access to a partition in one leader epoch, for which there must be only one.
@@ -173,9 +176,7 @@ func (m *Mirror) Settled(state operations.MirrorState) bool {
 	defer m.copying.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r, end := &m.state, m.log.LogEndOffset()
-	// A follower that has not fetched in this epoch may have further records from an earlier one.
-	return r.leading && r.highWatermark == end && !hasELR(r.partition) && (r.asLeader == nil || r.asLeader.synced() >= end)
+	return m.state.AllEndAt(m.log.LogEndOffset())
 }
 
 // settleStart makes the log start offset durable. If copying has stopped just after a skip, it first moves it past the batch

@@ -11,8 +11,8 @@ import (
 
 // moves is what the controller's notes (metadata.MoveNote) ask of this broker. It is immutable.
 type moves struct {
-	dirs  map[partitionKey]metadata.UUID // the log directories of new replicas
-	rates map[partitionKey]int64
+	dirs  map[metadata.PartitionID]metadata.UUID // the log directories of new replicas
+	rates map[metadata.PartitionID]int64
 	// throttles holds one throttle for each rate. The moves that have the same rate share it.
 	throttles map[int64]*throttle.Throttle
 }
@@ -20,26 +20,25 @@ type moves struct {
 // SetMoves reads the notes about moves from an image. Call it before Apply, whenever they have changed.
 func (m *Manager) SetMoves(image *metadata.MetadataImage) {
 	before := m.moves.Load()
-	next := &moves{map[partitionKey]metadata.UUID{}, map[partitionKey]int64{}, map[int64]*throttle.Throttle{}}
+	next := &moves{map[metadata.PartitionID]metadata.UUID{}, map[metadata.PartitionID]int64{}, map[int64]*throttle.Throttle{}}
 	for name := range image.Configs(metadata.MoveNotes) {
 		id := metadata.ParsePartitionID(name)
-		key, note := partitionKey{id.TopicID, id.Index}, image.MoveNote(id)
+		note := image.MoveNote(id)
 		if dir, ok := note.Dirs[m.cfg.NodeID]; ok {
-			next.dirs[key] = dir
+			next.dirs[id] = dir
 		}
 		if note.Rate > 0 {
 			t := cmp.Or(next.throttles[note.Rate], before.throttles[note.Rate], new(throttle.Throttle))
 			t.SetRate(float64(note.Rate))
-			next.rates[key], next.throttles[note.Rate] = note.Rate, t
+			next.rates[id], next.throttles[note.Rate] = note.Rate, t
 		}
 	}
 	m.moves.Store(next)
 }
 
-// moveThrottle returns the throttle of an arriving replica.
-func (p *Partition) moveThrottle() *throttle.Throttle {
+func (p follower) MoveThrottle() *throttle.Throttle {
 	moves := p.m.moves.Load()
-	return cmp.Or(moves.throttles[moves.rates[keyOf(p)]], &p.m.moving)
+	return cmp.Or(moves.throttles[moves.rates[p.id()]], &p.m.moving)
 }
 
 // arriving reports whether this broker is copying a new replica of a partition.
@@ -47,13 +46,13 @@ func (m *Manager) arriving(p *Partition, to *metadata.Partition) bool {
 	if slices.Contains(to.ISR, m.cfg.NodeID) {
 		return false
 	}
-	_, noted := m.moves.Load().dirs[keyOf(p)]
+	_, noted := m.moves.Load().dirs[p.id()]
 	return noted || slices.Contains(to.Adding, m.cfg.NodeID)
 }
 
 // suggestDir passes on the log directory that the controller has chosen for a log that does not exist yet.
 func (m *Manager) suggestDir(topic metadata.UUID, tp engine.TopicPartition) {
-	if dir, ok := m.moves.Load().dirs[partitionKey{topic, tp.Partition}]; ok {
+	if dir, ok := m.moves.Load().dirs[metadata.PartitionID{TopicID: topic, Index: tp.Partition}]; ok {
 		if _, exists := m.cfg.Logs.Log(tp); !exists {
 			m.cfg.Logs.SuggestDir(tp, dir)
 		}

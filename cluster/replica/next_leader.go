@@ -25,7 +25,7 @@ func (p *Partition) MayLead() bool {
 }
 
 func (p *Partition) mayLead() bool {
-	if p.state.leading || p.state.replaced || p.failed != nil {
+	if p.state.Leads() || p.state.WasReplaced() || p.failed != nil {
 		return false
 	}
 	early := p.early()

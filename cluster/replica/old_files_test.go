@@ -1,10 +1,12 @@
-package replica
+package replica_test
 
 import (
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
@@ -38,7 +40,7 @@ func TestOldFilesReviveNoKey(t *testing.T) {
 		},
 		"crash after the first append": func(s compactedTopic) {
 			s.nodes[2].publish()
-			for log := s.replica(3).log; log.DurableEndOffset() == 1; {
+			for log := s.replica(3).Log(); log.DurableEndOffset() == 1; {
 				s.run(10 * time.Microsecond)
 			}
 			s.crash(3)
@@ -141,7 +143,7 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 			if test.tail {
 				batch := s.batches(3)[4]
 				batch.SetBaseOffset(5)
-				if _, err := s.replica(3).log.AppendAsFollower(batch, s.state(0).LeaderEpoch); err != nil {
+				if _, err := s.replica(3).Log().AppendAsFollower(batch, s.state(0).LeaderEpoch); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -154,7 +156,7 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 			n.m.ReviewStrays()
 			expect := func(kept bool) {
 				t.Helper()
-				s.run(3 * strayReviewInterval)
+				s.run(3 * StrayReviewInterval)
 				entries, err := n.fs.List("/data")
 				if err != nil {
 					t.Fatal(err)
@@ -186,7 +188,7 @@ func TestStrayLogIsTheOnlyCopy(t *testing.T) {
 	s.change(&metadata.PartitionChangeRecord{TopicID: testID, Leader: new(metadata.NoLeader), ISR: ids{}, ELR: ids{}, LastKnownELR: ids{2}})
 	s.restart(3)
 	s.assign(ids{3}, 3, 2) // an unclean election
-	if end := s.replica(3).log.LogEndOffset(); end != 1 {
+	if end := s.replica(3).Log().LogEndOffset(); end != 1 {
 		t.Errorf("the leader's log ends at %d, want 1", end)
 	}
 }

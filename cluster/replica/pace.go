@@ -6,25 +6,26 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/replica/perbroker"
 )
 
 // pace holds what this broker measures for the controller's comparison of brokers, and the result of that comparison.
 type pace struct {
 	sent      atomic.Int64 // record bytes sent to consumers
 	slow      atomic.Pointer[metadata.SlowSet]
-	followers perBroker[metadata.Waits]
+	followers perbroker.Map[metadata.Waits]
 }
 
 // confirmed records how long a follower took to receive and sync the records of one read.
 func (p *pace) confirmed(broker int32, took time.Duration) {
-	p.followers.with(broker, func(f *metadata.Waits) { f.Count, f.Total = f.Count+1, f.Total+took })
+	p.followers.With(broker, func(f *metadata.Waits) { f.Count, f.Total = f.Count+1, f.Total+took })
 }
 
 // Pace returns the measurements since the start, without those of the log directories. It never blocks.
 func (m *Manager) Pace() *metadata.Pace {
 	pace := &metadata.Pace{Bytes: m.pace.sent.Load()}
-	for _, id := range m.pace.followers.ids() {
-		m.pace.followers.with(id, func(f *metadata.Waits) {
+	for _, id := range m.pace.followers.IDs() {
+		m.pace.followers.With(id, func(f *metadata.Waits) {
 			pace.Followers = append(pace.Followers, metadata.FollowerWaits{Broker: id, Waits: *f})
 		})
 	}
@@ -64,5 +65,5 @@ func (p *Partition) excludes(follower int32) bool {
 	image, tp := p.m.cfg.Image(), p.log.TopicPartition()
 	t, ok := image.Topic(tp.Topic)
 	return ok &&
-		slow.Excludes(image, metadata.PartitionID{TopicID: t.ID, Index: tp.Partition}, p.state.partition, follower, int(p.state.minISR))
+		slow.Excludes(image, metadata.PartitionID{TopicID: t.ID, Index: tp.Partition}, p.state.Partition(), follower, p.minISR())
 }

@@ -1,14 +1,13 @@
 package replica
 
 import (
-	"errors"
 	"sync"
 	"sync/atomic"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica/purgatory"
+	"kserver/cluster/replica/state"
 	"kserver/engine"
-	"kserver/internal/planted"
 	"kserver/protocol"
 )
 
@@ -34,7 +33,7 @@ type Partition struct {
 	// mu guards the replication state and its waiters. It is never held during I/O, and is taken
 	// before the log's locks.
 	mu     sync.Mutex
-	state  replication
+	state  state.Replication
 	failed *protocol.Error       // once set, nothing more becomes durable
 	synced purgatory.OffsetQueue // waiters for this replica's durable end offset; see acknowledgeable
 	acked  purgatory.OffsetQueue // waiters for the high watermark
@@ -76,7 +75,7 @@ type Leadership struct {
 func (l *Leadership) enoughReplicas() bool { return l.ISR >= min(l.MinISR, l.Replicas) }
 
 func (m *Manager) newPartition(log *engine.Log) *Partition {
-	p := &Partition{m: m, log: log, state: replication{self: m.cfg.NodeID}}
+	p := &Partition{m: m, log: log}
 	p.leadership.Store(&noLeadership)
 	log.SetDurableListener(p)
 	return p
@@ -91,6 +90,10 @@ func (p *Partition) TopicPartition() engine.TopicPartition { return p.log.TopicP
 func (p *Partition) TopicID() [16]byte {
 	id, _ := p.log.TopicID() // a log that was created has one
 	return id
+}
+
+func (p *Partition) id() metadata.PartitionID {
+	return metadata.PartitionID{TopicID: p.TopicID(), Index: p.TopicPartition().Partition}
 }
 
 // Log is the partition's log.
@@ -120,7 +123,7 @@ func (p *Partition) Activate() error {
 		return ErrFencePending
 	}
 	if !p.activated.Load() {
-		p.state.loaded(p.log.LogEndOffset(), p.log.DurableEndOffset(), p.log.HighWatermark())
+		p.state.Loaded(p.log.LogEndOffset(), p.log.DurableEndOffset(), p.log.HighWatermark())
 		p.activated.Store(true)
 	}
 	p.mu.Unlock()
@@ -138,49 +141,8 @@ func (p *Partition) HighWatermark() int64 { return p.log.HighWatermark() }
 // Durable implements engine.DurableListener: the log's durable end has moved.
 func (p *Partition) Durable() {
 	p.mu.Lock()
-	p.state.durable = p.log.DurableEndOffset()
-	due := p.advance()
-	p.mu.Unlock()
-	p.notify(due)
-}
-
-// dueWaiters is what a change of the replication state has completed.
-type dueWaiters struct {
-	watched, synced, acked *purgatory.Waiters
-	rose                   bool // the high watermark
-}
-
-// advance raises the log's high watermark as far as the replicas allow, and returns the waiters that
-// are now due. Called with mu held; the caller calls notify after releasing mu.
-func (p *Partition) advance() (due dueWaiters) {
-	if due.rose = p.activated.Load() && p.state.advance(); due.rose {
-		p.log.UpdateHighWatermark(p.state.highWatermark)
-		due.acked = p.acked.Take(p.state.highWatermark)
-	}
-	if p.synced.Len() > 0 {
-		due.synced = p.synced.Take(p.acknowledgeable())
-	}
-	if o := p.state.asLeader; o != nil {
-		due.watched = o.syncWatchers.Take(p.state.durable)
-	}
-	return due
-}
-
-// notify wakes consumers before it acknowledges producers. So a fetch that follows an
-// acknowledgement finds the records, even in a session whose partitions were all quiet.
-func (p *Partition) notify(due dueWaiters) {
-	due.watched.Done(nil)
-	if due.rose {
-		p.signal()
-	}
-	due.acked.Done(nil)
-	due.synced.Done(nil)
-}
-
-// signal wakes all watchers of the partition.
-func (p *Partition) signal() {
-	p.consumers.Signal()
-	p.followers.Signal()
+	p.state.Synced(p.log.DurableEndOffset())
+	p.advanceAndUnlock()
 }
 
 // Failed implements engine.DurableListener: the log's directory is offline.
@@ -194,28 +156,14 @@ func (p *Partition) LogStartMoved(int64) { p.signal() }
 func (p *Partition) FullyReplicated() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.fullyReplicated()
-}
-
-// fail completes all current and future waits with err. Future waits get the first error.
-func (p *Partition) fail(err *protocol.Error) {
-	p.mu.Lock()
-	if p.failed == nil {
-		p.failed = err
-	}
-	synced, acked, started := p.synced.TakeAll(), p.acked.TakeAll(), p.state.asLeader.allDeletions()
-	p.mu.Unlock()
-	synced.Done(err)
-	acked.Done(err)
-	started.Done(err)
-	p.signal()
+	return p.state.FullyReplicated()
 }
 
 // assigned returns the partition's current metadata and leadership.
 func (p *Partition) assigned() (*metadata.Partition, Leadership) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.partition, *p.leadership.Load()
+	return p.state.Partition(), *p.leadership.Load()
 }
 
 // lead makes this broker the partition's leader, or updates the state of an existing leader.
@@ -231,8 +179,7 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 		end = p.log.LogEndOffset()
 		p.readOffsets()
 	}
-	p.state.minISR = int32(l.MinISR)
-	p.state.lead(to, end, now)
+	p.state.Lead(to, end, now)
 	p.served = p.served || !l.MayRestore
 	p.leadership.Store(l)
 	due := p.advance()
@@ -247,9 +194,8 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 // NOT_LEADER_OR_FOLLOWER.
 func (p *Partition) follow(to *metadata.Partition, l *Leadership) {
 	p.mu.Lock()
-	p.state.minISR = int32(l.MinISR)
-	synced, acked, started := p.synced.TakeAll(), p.acked.TakeAll(), p.state.asLeader.allDeletions()
-	p.state.follow(to)
+	synced, acked, started := p.synced.TakeAll(), p.acked.TakeAll(), p.takeAllDeletions()
+	p.state.Follow(to)
 	p.leadership.Store(l)
 	early := p.takeEarly()
 	p.mu.Unlock()
@@ -270,20 +216,18 @@ func (p *Partition) follow(to *metadata.Partition, l *Leadership) {
 func (p *Partition) configure(to *Leadership) {
 	p.mu.Lock()
 	l := *p.leadership.Load()
-	l.MinISR, p.state.minISR = to.MinISR, int32(to.MinISR)
+	l.MinISR = to.MinISR
 	l.LeaderThrottled, l.FollowerThrottled = to.LeaderThrottled, to.FollowerThrottled
 	l.Mirror = to.Mirror
 	p.leadership.Store(&l)
-	due := p.advance()
-	p.mu.Unlock()
-	p.notify(due)
+	p.advanceAndUnlock()
 }
 
 // update applies a metadata change within the same leader epoch to a follower.
 func (p *Partition) update(to *metadata.Partition, l *Leadership) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.minISR, p.state.partition = int32(l.MinISR), to
+	p.state.Update(to)
 	p.leadership.Store(l)
 }
 
@@ -337,143 +281,12 @@ func (p *Partition) check(epoch int32, anyReplica bool) (*Leadership, *protocol.
 	}
 }
 
-// AnyEpoch is a leader epoch that matches whatever the current epoch is.
-const AnyEpoch = -1
-
-// Append appends a batch from a produce request, or from a coordinator, which passes the leader epoch
-// in which it may write. The batch header is updated in place. Use WaitAppended to learn when to
-// acknowledge. With allAcks, Append fails if there are too few in-sync replicas.
-func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engine.AppendOptions) (engine.AppendInfo, error) {
-	l, perr := p.checkLeader(leaderEpoch)
-	if perr == nil && (o.Origin == engine.OriginClient || !planted.Is(planted.MirrorTakesMarkers)) {
-		perr = l.Mirror.refusal()
-	}
-	if perr != nil {
-		return engine.AppendInfo{}, perr
-	}
-	if allAcks && !l.enoughReplicas() {
-		return engine.AppendInfo{}, protocol.Errorf(protocol.NotEnoughReplicas,
-			"%s has %d in-sync replicas, min.insync.replicas is %d", p.TopicPartition(), l.ISR, l.MinISR)
-	}
-	if o.Origin == engine.OriginClient && p.mayBeReplaced(l) {
-		return engine.AppendInfo{}, ErrMayBeReplaced
-	}
-	o.LeaderEpoch = l.LeaderEpoch
-	info, err := p.log.AppendAsLeader(batch, o)
-	if errors.Is(err, engine.ErrFencedEpoch) && leaderEpoch == AnyEpoch && p.leadership.Load() != l {
-		return p.Append(batch, leaderEpoch, allAcks, o) // retry: this broker may also be the leader in the new epoch
-	}
-	if err == nil {
-		p.traffic.bytesIn.Add(int64(len(batch)))
-		p.traffic.messagesIn.Add(info.LastOffset - info.FirstOffset + 1)
-		if l.Replicas > 1 && o.Group == nil { // an AppendGroup signals later
-			p.followers.Signal()
-		}
-		if !allAcks && p.leadership.Load().Replicas > 1 {
-			p.noteUnreplicated(info)
-		}
-	}
-	return info, err
-}
-
-// WaitAppended registers w to be called when an append can be acknowledged: when this replica has
-// synced it, or, with allAcks or without a lease, when all in-sync replicas have. If that is already the
-// case, it returns true and does not call w.
-func (p *Partition) WaitAppended(info engine.AppendInfo, allAcks bool, w purgatory.Reached, token int32) (already bool, _ error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.failed != nil {
-		return false, p.failed
-	}
-	if !p.state.leading || info.LeaderEpoch < p.state.since { // the log may have been truncated, so another record may be at the offset
-		return false, errNotLeader
-	}
-	queue, reached := &p.acked, p.state.highWatermark
-	if !allAcks || planted.Is(planted.AckedByOne) {
-		queue, reached = &p.synced, p.acknowledgeable()
-	}
-	if info.LastOffset < reached {
-		if allAcks && !p.state.enoughInSync() {
-			return false, errNotEnoughAfterAppend
-		}
-		return true, nil
-	}
-	queue.Wait(info.LastOffset+1, w, token)
-	return false, nil
-}
-
-// WatchSync calls w once this leader has synced the records before offset, whatever its followers have. It is only for
-// measurements: w may never be called if the log fails or the leadership changes. Without followers, it only returns false.
-func (p *Partition) WatchSync(offset int64, w purgatory.Reached) bool {
-	p.mu.Lock()
-	o, synced := p.state.asLeader, offset <= p.state.durable
-	if o != nil && !synced {
-		o.syncWatchers.Wait(offset, w, 0)
-	}
-	p.mu.Unlock()
-	if o != nil && synced {
-		w.Reached(0, nil)
-	}
-	return o != nil
-}
-
-// WaitCommitted registers w to be called when all records before offset are committed. If they already
-// are, it returns true and does not call w. It may block on the disk.
-func (p *Partition) WaitCommitted(offset int64, w purgatory.Reached, token int32) (already bool, _ error) {
-	if _, err := p.checkLeader(AnyEpoch); err != nil {
-		return false, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case p.failed != nil:
-		return false, p.failed
-	case !p.state.leading:
-		return false, errNotLeader
-	case offset <= p.state.highWatermark:
-		return true, nil
-	}
-	p.acked.Wait(offset, w, token)
-	return false, nil
-}
-
 // HighWatermarkStale reports whether the high watermark may still be lower than a high watermark that
 // a previous leader exposed.
 func (p *Partition) HighWatermarkStale() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.epochStartOffset() > p.state.highWatermark && !planted.Is(planted.LatestTooEarly)
-}
-
-// waitSynced registers w to be called when this follower has synced all records before offset. If it
-// already has, waitSynced returns true and does not call w.
-func (p *Partition) waitSynced(offset int64, w purgatory.Reached) (already bool, _ error) {
-	if err := p.Activate(); err != nil {
-		return false, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case p.failed != nil:
-		return false, p.failed
-	case offset <= p.state.durable:
-		return true, nil
-	}
-	p.synced.Wait(offset, w, 0)
-	return false, nil
-}
-
-// setLeaderHighWatermark records the high watermark from the leader of epoch, and whether that leader
-// reported the partition as under-replicated.
-func (p *Partition) setLeaderHighWatermark(epoch int32, highWatermark int64, underReplicated bool) {
-	p.mu.Lock()
-	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
-		p.state.ceiling, p.state.leaderHasFullISR, p.state.leaderDamaged = highWatermark, !underReplicated, false
-		p.served = true
-	}
-	due := p.advance()
-	p.mu.Unlock()
-	p.notify(due)
+	return p.state.HighWatermarkStale()
 }
 
 // truncated updates the replication state after the log was truncated.
@@ -486,4 +299,4 @@ func (p *Partition) truncated() {
 
 // readOffsets takes the offsets that a truncation lowers from the log. A new leader epoch does so too, after
 // it has set the log's fence: a writer of the previous epoch may not have called truncated yet. Called with mu held.
-func (p *Partition) readOffsets() { p.state.truncated(p.log.DurableEndOffset(), p.log.HighWatermark()) }
+func (p *Partition) readOffsets() { p.state.Truncated(p.log.DurableEndOffset(), p.log.HighWatermark()) }

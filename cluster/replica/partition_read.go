@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kserver/cluster/replica/purgatory"
+	"kserver/cluster/replica/state"
 	"kserver/engine"
 	"kserver/engine/index"
 	"kserver/internal/planted"
@@ -90,7 +91,7 @@ type FetchResult struct {
 	Diverging        *protocol.EpochEndOffset
 	// UnderReplicated tells a follower that a replica may lack records below HighWatermark.
 	UnderReplicated bool
-	// ReplicatedTo is set with UnderReplicated for a compacted partition: see replication.replicatedTo.
+	// ReplicatedTo is set with UnderReplicated for a compacted partition: see state.Replication.ReplicatedTo.
 	ReplicatedTo int64
 	// AtEnd means that there is nothing to read at the offset, regardless of the byte limits, until
 	// the partition signals its watchers again. Signals is the partition's signal count when the read
@@ -171,7 +172,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	if res.AtEnd && req.Isolation != ReadLogEnd && p.mayBeReplaced(p.leadership.Load()) {
 		return FailedFetch(ErrMayBeReplaced), true // the consumer would otherwise wait here for records that go elsewhere
 	}
-	if res.AtEnd || maxBytes <= 0 && !atLeastOne {
+	if noRoom := maxBytes <= 0 && !atLeastOne; res.AtEnd || noRoom {
 		return res, true
 	}
 	if res.Throttled = p.throttled(req); res.Throttled > 0 {
@@ -266,38 +267,32 @@ func (p *Partition) Available(req *FetchRequest) (bytes int64, older bool, err *
 func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
-	if !p.state.leading {
+	if !p.state.Leads() {
 		p.mu.Unlock()
 		return errNotLeader
 	}
-	f, synced := p.state.asLeader.find(req.Replica), req.Offset-req.Unsynced
-	// A follower that is outside the ISR for another reason may be throttled.
-	if f != nil && f.confirms(synced, req.Offset) && f.timed != f.leaderEnd && (f.inSync || p.excludes(f.id)) {
-		f.timed = f.leaderEnd
-		p.m.pace.confirmed(f.id, time.Duration(now-f.fetched)*time.Millisecond)
-	}
-	var err *protocol.Error
-	if f != nil && req.SyncReport {
-		f.reported(req.ReplicaEpoch, synced)
-	} else {
-		err = p.state.fetched(req.Replica, req.ReplicaEpoch, req.LogStartOffset, synced, req.Offset, p.log.LogEndOffset(), now)
-	}
-	if err == errUnknownEpoch && req.CurrentLeaderEpoch < 0 {
-		err = errNotLeader // without an epoch, it is unknown which side has stale metadata
-	}
-	mayJoin := err == nil && !p.state.asLeader.proposing && !f.inSync
-	if err == nil && p.excludes(f.id) {
-		mayJoin, f.awaited = false, false
+	out, err := p.state.Fetched(state.Fetch{
+		Follower: req.Replica, BrokerEpoch: req.ReplicaEpoch, LogStart: req.LogStartOffset, Synced: req.Offset - req.Unsynced,
+		Next: req.Offset, Report: req.SyncReport, Excluded: p.excludes(req.Replica),
+	}, p.log.LogEndOffset(), now)
+	if out.Confirmed {
+		p.m.pace.confirmed(req.Replica, out.Took)
 	}
 	due := p.advance()
 	started := p.takeCompletedDeletions()
 	p.mu.Unlock()
 	p.notify(due)
 	started.Done(nil)
-	if mayJoin {
+	if out.MayJoin {
 		p.reviewISR()
 	}
-	return err
+	switch {
+	case err == nil:
+		return nil
+	case err == state.ErrNoFollower && req.CurrentLeaderEpoch >= 0: // without an epoch, it is unknown which side has stale metadata
+		return errUnknownEpoch
+	}
+	return errNotLeader
 }
 
 // Watch adds a watcher for changes that are visible with the given isolation. Forget removes it.

@@ -1,7 +1,5 @@
 package replica
 
-import "cmp"
-
 // RackAware reports whether consumers are sent to replicas in their rack.
 func (m *Manager) RackAware() bool { return m.cfg.Replication.RackAware }
 
@@ -23,23 +21,7 @@ func (p *Partition) Preferred(rack string, offset int64) (id int32, ok bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state.asLeader == nil {
-		return 0, false
-	}
-	var best *follower
-	for i := range p.state.asLeader.followers {
-		f := &p.state.asLeader.followers[i]
-		if !f.inSync || f.start > offset || f.end < offset || !near(f.id) {
-			continue
-		}
-		if best == nil || cmp.Or(cmp.Compare(f.end, best.end), cmp.Compare(f.caughtUp, best.caughtUp), cmp.Compare(f.id, best.id)) > 0 {
-			best = f
-		}
-	}
-	if best == nil {
-		return 0, false
-	}
-	return best.id, true
+	return p.state.ReadReplica(offset, near)
 }
 
 // ReadPreferred returns the result that redirects a consumer to the replica id. It has offsets, but no

@@ -69,12 +69,12 @@ func (p *Partition) searchRemote(timestamp, bound, start, localStart int64, w Re
 		return nothingFound, false, errNoStore
 	}
 	q := &RemoteSearch{From: start, UpTo: localStart, EpochAt: p.log.EpochForOffset}
-	if timestamp == MaxTimestamp {
+	if timestamp == protocol.MaxTimestamp {
 		largest, err := remote.LargestTimestamp(id, q, w)
 		if err != nil {
 			return nothingFound, false, remoteError(err)
 		}
-		local, _, err := p.searchLocal(MaxTimestamp, p.log.LogEndOffset())
+		local, _, err := p.searchLocal(protocol.MaxTimestamp, p.log.LogEndOffset())
 		if err != nil {
 			return nothingFound, false, err
 		}

@@ -7,7 +7,6 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
-	"kserver/protocol/recordbatch"
 )
 
 // Self-repair. The broker reports its damaged replicas in every heartbeat (DamageReports), and the
@@ -28,8 +27,6 @@ const (
 	// the next, and so on. Its disk is failing, and the files show how.
 	firstRepairBackoff = time.Minute
 	maxRepairBackoff   = 24 * time.Hour
-	// salvageBytes is how much is taken from the old copy when the leader cannot read an offset.
-	salvageBytes = 1 << 20
 	// doubtAfterSends is how often a follower is sent the same offset before the leader verifies the bytes.
 	doubtAfterSends = 4
 	// A broker verifies at most sampleBytes of one read by a consumer per sampleInterval.
@@ -65,7 +62,10 @@ func (m *Manager) advanceRepair(p *Partition, t *metadata.Topic, s *Settings) *P
 		return p
 	}
 	leads, undo := to.Leader == self, d.Old.HasCommitted(p.log)
-	if epoch < to.LeaderEpoch && (candidate && d.Old.LeadsInsteadOf(p.log) || undo && !note.Repairing && p.log.Responds()) {
+	newEpoch := epoch < to.LeaderEpoch
+	needsOld := newEpoch && candidate && d.Old.LeadsInsteadOf(p.log)
+	cancelled := newEpoch && undo && !note.Repairing
+	if needsOld || (cancelled && p.log.Responds()) {
 		if p = m.undoRepair(p, candidate); !m.isCopying(tp) {
 			return p
 		}
@@ -192,7 +192,7 @@ func (m *Manager) DamageReports() []metadata.DamageReport {
 
 func (p *Partition) damageReport(toCopy map[string]int64) (r metadata.DamageReport, ok bool) {
 	p.mu.Lock() // before the damage is read, which then shows what Apply has done up to this epoch
-	epoch, stuck, withheld := p.leadership.Load().LeaderEpoch, p.state.leaderDamaged, p.state.withheld()
+	epoch, stuck, withheld := p.leadership.Load().LeaderEpoch, p.state.StuckAtDamage(), p.state.Withheld()
 	p.mu.Unlock()
 	d, ok := p.m.cfg.Logs.DamageOf(p.TopicPartition())
 	if !ok {
@@ -239,11 +239,7 @@ func (m *Manager) RepairStats() RepairStats {
 // asks for a bad batch again. So the leader verifies an offset that a follower does not get past.
 func (p *Partition) sentTo(req *FetchRequest, bytes int) {
 	p.mu.Lock()
-	sends := uint32(0)
-	if f := p.state.asLeader.find(req.Replica); f != nil {
-		f.sends++
-		sends = f.sends
-	}
+	sends := p.state.Sent(req.Replica)
 	p.mu.Unlock()
 	if sends >= doubtAfterSends && sends&(sends-1) == 0 { // less and less often: the follower's disk may be full
 		p.log.Verify(req.Offset, bytes)
@@ -254,22 +250,7 @@ func (p *Partition) sentTo(req *FetchRequest, bytes int) {
 func (p *Partition) refusedTo(req *FetchRequest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f := p.state.asLeader.find(req.Replica); f != nil && f.next == req.Offset {
-		f.refused = true
-	}
-}
-
-// withheld returns the lowest offset at which damage holds up a follower of this leader, or nil.
-func (r *replication) withheld() (offset *int64) {
-	if !r.leading || r.asLeader == nil {
-		return nil
-	}
-	for i := range r.asLeader.followers {
-		if f := &r.asLeader.followers[i]; f.refused && (offset == nil || f.next < *offset) {
-			offset = new(f.next)
-		}
-	}
-	return offset
+	p.state.Refused(req.Replica, req.Offset)
 }
 
 // sample verifies some of the reads by consumers. A consumer cannot tell the broker about a bad batch,
@@ -282,42 +263,5 @@ func (p *Partition) sample(offset int64, bytes int) {
 	if !m.sampled.Load() && m.repairEnabled.Load() && m.sampled.CompareAndSwap(false, true) {
 		p.log.Verify(offset, min(bytes, sampleBytes))
 		m.cfg.Clock.AfterFunc(sampleInterval, func() { m.sampled.Store(false) })
-	}
-}
-
-// salvage handles a leader that cannot read the offset that a partition needs next. During a repair, it
-// takes those records from the old copy, and reports whether it did. The next fetch checks their leader
-// epoch against the leader's log, as it does for every follower.
-//
-// Compacted logs are not combined: one may still have a record whose tombstone the other has removed.
-func (f *fetcher) salvage(part *fetcherPartition) bool {
-	log := part.p.log
-	var batches []byte
-	var err error
-	if !log.Config().Compact && part.salvagedTo <= part.next { // otherwise the leader has rejected them
-		batches, err = log.ReadOldCopy(part.next, salvageBytes)
-	}
-	if len(batches) == 0 || err != nil || recordbatch.Batch(batches).PartitionLeaderEpoch() < part.lastEpoch {
-		part.p.setLeaderDamaged(part.epoch)
-		return false
-	}
-	info, err := log.AppendAsFollower(batches, part.epoch)
-	if err != nil {
-		f.failed(part, err)
-		return true
-	}
-	f.m.cfg.Logger.Warn("the leader is damaged too: taking records from the old files of the replica", "topic", part.p.TopicPartition().Topic,
-		"partition", part.index, "leader", f.leader, "from", info.FirstOffset, "to", info.LastOffset)
-	part.salvagedTo = info.LastOffset + 1
-	f.begin(part)
-	return true
-}
-
-// setLeaderDamaged records that the leader of epoch cannot supply the records that this follower needs next.
-func (p *Partition) setLeaderDamaged(epoch int32) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
-		p.state.leaderDamaged = true
 	}
 }

@@ -1,10 +1,12 @@
-package replica
+package replica_test
 
 import (
 	"log/slog"
 	"strings"
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -61,7 +63,7 @@ func (b *repairBroker) apply(repairing bool, leader int32, isr ...int32) {
 
 func (b *repairBroker) log() *engine.Log {
 	p, _ := b.m.Partition("t", 0)
-	return p.log
+	return p.Log()
 }
 
 // copy appends committed records up to the offset end.

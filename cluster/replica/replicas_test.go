@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"fmt"
@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -53,8 +55,8 @@ func TestSyncsOverlap(t *testing.T) {
 	s.produce(0)
 	s.run(20 * time.Millisecond)
 	for _, n := range s.nodes[1:] {
-		if p, _ := n.m.Partition("t", 0); p.log.DurableEndOffset() != 1 {
-			t.Errorf("broker %d has synced up to %d while the leader did", n.id, p.log.DurableEndOffset())
+		if p, _ := n.m.Partition("t", 0); p.Log().DurableEndOffset() != 1 {
+			t.Errorf("broker %d has synced up to %d while the leader did", n.id, p.Log().DurableEndOffset())
 		}
 	}
 	if s.total != 0 {
@@ -78,7 +80,7 @@ func TestSyncsOverlap(t *testing.T) {
 func TestWatchSync(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
-	s.nodes[0].m.SetLease(time.Time{})
+	s.nodes[0].m.Lease().Set(time.Time{})
 	s.idleDisks = []int32{1, 2}
 	s.produce(0)
 	p, _ := s.nodes[0].m.Partition("t", 0)
@@ -202,13 +204,13 @@ func TestUncleanLeaderBehind(t *testing.T) {
 		t.Errorf("in sync are %v", isr)
 	}
 	leader, _ := s.nodes[2].m.Partition("t", 0)
-	want := s.values(leader, leader.log.LogEndOffset())
+	want := s.values(leader, leader.Log().LogEndOffset())
 	for _, n := range s.nodes {
 		p, err := n.m.Partition("t", 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := s.values(p, p.log.LogEndOffset()); !maps.Equal(got, want) {
+		if got := s.values(p, p.Log().LogEndOffset()); !maps.Equal(got, want) {
 			t.Errorf("broker %d has %v, the leader has %v", n.id, got, want)
 		}
 	}
@@ -255,8 +257,8 @@ func TestReassignment(t *testing.T) {
 	if s.total != 2 || s.asked != 1 {
 		t.Errorf("%d records acknowledged, the controller was asked for %d ISRs", s.total, s.asked)
 	}
-	if p, _ := s.nodes[0].m.Partition("t", 0); len(p.state.asLeader.followers) != 1 || p.state.asLeader.proposing {
-		t.Errorf("the leader knows of %+v", p.state.asLeader)
+	if p, _ := s.nodes[0].m.Partition("t", 0); p.HasSuccessorIn(2) || !p.HasSuccessorIn(3) {
+		t.Error("the leader does not know the new ISR")
 	}
 }
 
@@ -337,7 +339,7 @@ func TestThrottle(t *testing.T) {
 				n.publish()
 			}
 			s.net.Heal()
-			bytes := func() int64 { p, _ := s.nodes[2].m.Partition("t", 0); return p.log.Size() }
+			bytes := func() int64 { p, _ := s.nodes[2].m.Partition("t", 0); return p.Log().Size() }
 			s.run(2 * time.Second)
 			early, acked := bytes(), s.total
 			s.produce(0)
@@ -473,8 +475,8 @@ func TestDeleteRecordsEverywhere(t *testing.T) {
 	s.run(100 * time.Millisecond)
 	p, _ := s.nodes[0].m.Partition("t", 0)
 	answers := ""
-	deleteBelow := func(offset int64) {
-		p.deleteRecords(offset, time.Second, func(low int64, err *protocol.Error) {
+	DeleteBelow := func(offset int64) {
+		p.DeleteRecords(offset, time.Second, func(low int64, err *protocol.Error) {
 			code := protocol.None
 			if err != nil {
 				code = err.Code
@@ -482,21 +484,21 @@ func TestDeleteRecordsEverywhere(t *testing.T) {
 			answers += fmt.Sprint(low, " ", code, "\n")
 		})
 	}
-	deleteBelow(1)
+	DeleteBelow(1)
 	s.run(10 * time.Millisecond)
 	for _, n := range s.nodes {
-		if q, _ := n.m.Partition("t", 0); q.log.LogStartOffset() != 1 {
-			t.Errorf("broker %d: the log starts at %d", n.id, q.log.LogStartOffset())
+		if q, _ := n.m.Partition("t", 0); q.Log().LogStartOffset() != 1 {
+			t.Errorf("broker %d: the log starts at %d", n.id, q.Log().LogStartOffset())
 		}
 	}
 	s.net.Cut(1, 2)
-	deleteBelow(2)
+	DeleteBelow(2)
 	s.run(900 * time.Millisecond)
 	if answers != "1 NONE\n" {
 		t.Errorf("answers %q", answers)
 	}
 	s.run(200 * time.Millisecond)
-	deleteBelow(3)
+	DeleteBelow(3)
 	s.crash(2)
 	s.run(100 * time.Millisecond)
 	if answers != "1 NONE\n-1 REQUEST_TIMED_OUT\n3 NONE\n" {
@@ -522,10 +524,10 @@ func TestLogStartInsideABatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.run(time.Second)
-	s.replicaOn(1).deleteRecords(2, time.Second, func(int64, *protocol.Error) {})
+	s.replicaOn(1).DeleteRecords(2, time.Second, func(int64, *protocol.Error) {})
 	s.restart(3)
 	s.run(3 * time.Second)
-	log := s.replicaOn(3).log
+	log := s.replicaOn(3).Log()
 	if start, end, isr := log.LogStartOffset(), log.LogEndOffset(), s.state(0).ISR; start != 2 || end != 5 || len(isr) != 3 {
 		t.Errorf("the follower has the offsets %d to %d, and in sync are %v", start, end, isr)
 	}
@@ -738,7 +740,7 @@ func TestMoveThrottleIsShared(t *testing.T) {
 	var copied int64
 	for _, i := range moving {
 		p, _ := s.nodes[2].m.Partition("t", int32(i))
-		copied += p.log.Size()
+		copied += p.Log().Size()
 	}
 	if limit := 60*rate + int64(len(moving))*4<<10; copied == 0 || copied > limit { // the first fetch is free
 		t.Errorf("%d bytes are copied in a minute, want at most %d", copied, limit)
@@ -779,23 +781,4 @@ func TestMoveHasItsOwnRate(t *testing.T) {
 	if s.run(15 * time.Second); len(s.state(0).ISR) != 3 {
 		t.Errorf("without the note the ISR is %v", s.state(0).ISR)
 	}
-}
-
-// TestRefusedFollowerHoldsUpNoOther: the controller refuses broker 2, for a reason that the metadata does not show.
-func TestRefusedFollowerHoldsUpNoOther(t *testing.T) {
-	r := replication{self: 1}
-	r.lead(&metadata.Partition{Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1}}, 0, 1)
-	for i := range r.asLeader.followers {
-		r.asLeader.followers[i].end = 0
-	}
-	for now := range int64(3) {
-		isr := r.nextISR(0, now+1, 1000, func(int32, int64) bool { return true })
-		if !slices.ContainsFunc(isr, func(b BrokerState) bool { return b.ID == 2 }) && len(isr) == 2 {
-			return
-		}
-		r.markProposed(isr)
-		r.markRejected(now + 1)
-		r.clearProposal()
-	}
-	t.Error("broker 3 is never proposed without broker 2")
 }

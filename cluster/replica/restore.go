@@ -22,16 +22,19 @@ func Snapshotted(topic string) bool {
 // setRestore fills in what a leader's log must have to serve without a look at the bucket.
 func (m *Manager) setRestore(l *Leadership, p *Partition, s *Settings) {
 	l.Rehearsal = s.Image != nil && s.Image.Rehearsal()
-	stored := s.Log.Tiered || s.Log.Compact && Snapshotted(p.TopicPartition().Topic) && !p.keepsServing(l.LeaderEpoch)
+	hasSnapshots := s.Log.Compact && Snapshotted(p.TopicPartition().Topic)
+	stored := s.Log.Tiered || (hasSnapshots && !p.keepsServing(l.LeaderEpoch))
 	// A new partition has no uploads. The first leader epoch alone does not show that: a sole broker keeps it over a restart.
-	l.MayRestore = l.RestoreTo > 0 || m.cfg.Restore != nil && stored && (l.LeaderEpoch > 0 || p.reopened)
+	mayHaveUploads := m.cfg.Restore != nil && stored && (l.LeaderEpoch > 0 || p.reopened)
+	l.MayRestore = l.RestoreTo > 0 || mayHaveUploads
 }
 
 // keepsServing reports whether this leader serves already, and no other can have led before leaderEpoch.
 // It must not begin to wait for the bucket: a coordinator keeps its state over such a change.
 func (p *Partition) keepsServing(leaderEpoch int32) bool {
 	l := p.leadership.Load()
-	return l.IsLeader && leaderEpoch <= l.LeaderEpoch+1 && (!l.MayRestore || p.activated.Load() && !p.restoring(l))
+	restored := p.activated.Load() && !p.restoring(l)
+	return l.IsLeader && leaderEpoch <= l.LeaderEpoch+1 && (!l.MayRestore || restored)
 }
 
 // Restoring reports whether this leader waits for records from the bucket. The partition must be activated.
@@ -125,7 +128,9 @@ func (r *Restoration) writer() engine.Writer { return r.log.AsLeader(r.epoch) }
 // BeginCopy marks the log as unfinished until Finish, so that no later leader serves a part of a snapshot.
 // It discards what was copied in an earlier leader epoch, whose tombstones the snapshot may no longer have.
 func (r *Restoration) BeginCopy() error {
-	if h := holdingsOf(r.log); !h.empty() && (h.State == engine.MaybeShort || h.State == engine.Copying && h.Epoch != r.epoch) {
+	h := holdingsOf(r.log)
+	copiedEarlier := h.State == engine.Copying && h.Epoch != r.epoch
+	if !h.empty() && (h.State == engine.MaybeShort || copiedEarlier) {
 		if err := r.RestartAt(h.start, h.start, nil, nil); err != nil {
 			return err
 		}
@@ -136,9 +141,8 @@ func (r *Restoration) BeginCopy() error {
 // Lost reports whether the log may lack records that were committed: it replaces a missing log, its copy is
 // unfinished, or an election may have passed over such records.
 func (r *Restoration) Lost(image *metadata.MetadataImage) bool {
-	id := metadata.PartitionID{TopicID: r.TopicID(), Index: r.TopicPartition().Partition}
 	recovered := r.epoch >= metadata.RecoveryEpochGap
-	return r.began.Replaced || r.log.Completeness().Partial() || recovered || image.UncleanSince(id, -1)
+	return r.began.Replaced || r.log.Completeness().Partial() || recovered || image.UncleanSince(r.id(), -1)
 }
 
 // Unused reports whether the partition is known never to have had a record, so that the bucket need not be asked. An empty
@@ -171,9 +175,7 @@ func (r *Restoration) AppendNew(batch []byte) error {
 func (r *Restoration) Finish(storedEnd int64, commits ...int64) error {
 	settled := max(storedEnd, r.settled(r.leadership.Load()))
 	r.mu.Lock()
-	if r.state.asLeader != nil && r.state.partition.LeaderEpoch == r.epoch {
-		r.state.asLeader.epochStart = r.log.LogEndOffset()
-	}
+	r.state.Restored(r.epoch, r.log.LogEndOffset())
 	r.mu.Unlock()
 	for _, open := range r.log.OpenTxns() {
 		if open.CurrentTxnStartOffset >= settled || r.Leadership().Mirror.ReadOnly() { // a link copies the markers again

@@ -1,9 +1,11 @@
-package replica
+package replica_test
 
 import (
 	"fmt"
 	"slices"
 	"testing"
+
+	. "kserver/cluster/replica"
 
 	"kserver/engine"
 	"kserver/protocol/recordbatch"
@@ -65,7 +67,7 @@ func (p *simProducer) send(i int) bool {
 	info, err := p.to.Append(batch, AnyEpoch, true, engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: 12})
 	if err != nil {
 		if i == p.acked && KafkaError(err).Code == 45 { // OUT_OF_ORDER_SEQUENCE_NUMBER of a batch whose predecessors are acknowledged
-			p.s.t.Fatalf("partition %d, batch %d, leader %d: %v", p.partition, i, p.to.m.cfg.NodeID, err)
+			p.s.t.Fatalf("partition %d, batch %d, leader %d: %v", p.partition, i, p.to.Broker(), err)
 		}
 		p.again()
 		return false
@@ -101,7 +103,7 @@ func (p *simProducer) check() {
 	if err != nil {
 		p.s.t.Fatal(err)
 	}
-	values := p.s.values(on, on.log.LogEndOffset())
+	values := p.s.values(on, on.Log().LogEndOffset())
 	at := map[string]int64{}
 	for offset, value := range values {
 		if before, twice := at[value]; twice {

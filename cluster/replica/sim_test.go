@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"encoding/binary"
@@ -9,6 +9,10 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	. "kserver/cluster/replica"
+	"kserver/cluster/replica/fetcher"
+	"kserver/cluster/replica/session"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -57,22 +61,25 @@ type simulation struct {
 	producers []*simProducer
 	settings  Settings
 	// remote is what tiered storage has of partition 0. It cannot be read while it is nil.
-	remote *RemoteState
+	remote *fetcher.RemoteState
 }
 
 // simNode is one incarnation of a broker.
 type simNode struct {
-	s        *simulation
-	id       int32
-	epoch    int64
-	fs       *vfs.Mem
-	disk     *vfs.Fault // fs, with errors
-	logs     *engine.LogManager
-	m        *Manager
-	sessions *SessionCache
-	image    *metadata.MetadataImage // the latest that it has received
-	crashed  bool
+	s         *simulation
+	id        int32
+	epoch     int64
+	fs        *vfs.Mem
+	disk      *vfs.Fault // fs, with errors
+	logs      *engine.LogManager
+	m         *Manager
+	sessions  *session.Cache
+	image     *metadata.MetadataImage // the latest that it has received
+	crashed   bool
+	executors []*simExecutor // of its fetchers
 }
+
+var testID = [16]byte{1}
 
 var simFeatures = []metadata.FeatureRange{metadata.DeclareUnsynced()}
 
@@ -138,7 +145,7 @@ func (s *simulation) start(id int32, fs *vfs.Mem) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	n.logs, n.sessions = logs, NewSessionCache(10, s.clock.Now)
+	n.logs, n.sessions = logs, session.NewCache(session.Config{Slots: 10, Now: s.clock.Now})
 	n.m = NewManager(Config{
 		NodeID: id, Logs: logs, Logger: s.logger, Clock: s.clock,
 		Peers: s.net.Join(id, n.serve), Nodes: func(id int32) (peer.Node, bool) { return peer.Node{ID: id}, true },
@@ -147,7 +154,7 @@ func (s *simulation) start(id int32, fs *vfs.Mem) {
 		Alter:        n,
 		RemoteStates: s,
 		Restore:      s.restore,
-		Executor:     func() serial.Executor { return n },
+		Executor:     n.newExecutor,
 		Replication: configs.Replication{
 			FetchWaitMax: 500 * time.Millisecond, FetchMinBytes: 1, FetchMaxBytes: 1 << 20, FetchResponseMaxBytes: 10 << 20,
 			FetchBackoff: time.Second, SocketTimeout: 30 * time.Second, LagTimeMax: 200 * time.Millisecond,
@@ -165,6 +172,36 @@ func (n *simNode) Post(f func()) {
 		}
 	})
 }
+
+// simExecutor runs functions on its broker, or keeps them while it is held.
+type simExecutor struct {
+	n      *simNode
+	held   bool
+	posted []func()
+}
+
+func (n *simNode) newExecutor() serial.Executor {
+	n.executors = append(n.executors, &simExecutor{n: n})
+	return n.executors[len(n.executors)-1]
+}
+
+func (e *simExecutor) Post(f func()) {
+	if e.posted = append(e.posted, f); !e.held {
+		e.release()
+	}
+}
+
+func (e *simExecutor) release() {
+	for _, f := range e.posted {
+		e.n.Post(f)
+	}
+	e.held, e.posted = false, nil
+}
+
+// whenReached adapts a function to purgatory.Reached.
+type whenReached func(error)
+
+func (f whenReached) Reached(_ int32, err error) { f(err) }
 
 // publish applies the newest metadata to a broker.
 func (n *simNode) publish() {
@@ -374,8 +411,8 @@ func (s *simulation) produceTo(p *Partition, partition int) {
 // values returns the records of a replica below an offset.
 func (s *simulation) values(p *Partition, upTo int64) map[int64]string {
 	out := map[int64]string{}
-	for at := p.log.LocalLogStartOffset(); at < upTo; {
-		info, err := p.log.Read(at, 1<<20, upTo, true)
+	for at := p.Log().LocalLogStartOffset(); at < upTo; {
+		info, err := p.Log().Read(at, 1<<20, upTo, true)
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -435,7 +472,7 @@ func (s *simulation) check(complete bool) {
 			if !complete && !slices.Contains(state.ISR, n.id) {
 				continue
 			}
-			all := s.values(p, p.log.LogEndOffset())
+			all := s.values(p, p.Log().LogEndOffset())
 			for offset, value := range s.acked[i] {
 				if all[offset] != value {
 					s.t.Fatalf("partition %d, offset %d: %q was acknowledged, broker %d has %q", i, offset, value, n.id, all[offset])
@@ -448,12 +485,12 @@ func (s *simulation) check(complete bool) {
 // checkLatest asks a leader for its latest offset. The offset may be unavailable, but it never decreases.
 func (s *simulation) checkLatest(partition int, p *Partition) {
 	s.t.Helper()
-	found, err := p.ListOffset(LatestTimestamp, AnyEpoch, ReadUncommitted)
+	found, err := p.ListOffset(protocol.LatestTimestamp, AnyEpoch, ReadUncommitted)
 	if err != nil {
 		return
 	}
 	if found.Offset < s.latest[partition] {
-		s.t.Fatalf("partition %d: the latest offset is %d on broker %d, and was %d", partition, found.Offset, p.m.cfg.NodeID, s.latest[partition])
+		s.t.Fatalf("partition %d: the latest offset is %d on broker %d, and was %d", partition, found.Offset, p.Broker(), s.latest[partition])
 	}
 	s.latest[partition] = found.Offset
 }
@@ -462,7 +499,7 @@ func (s *simulation) checkLatest(partition int, p *Partition) {
 type simFetch struct {
 	n      *simNode
 	req    *kmsg.FetchRequest
-	ctx    FetchContext
+	ctx    session.Fetch
 	parts  []*Partition
 	bytes  int64
 	over   bool
@@ -479,11 +516,11 @@ func (n *simNode) serve(req kmsg.Request, answer func(kmsg.Response)) {
 		return
 	}
 	f := &simFetch{n: n, req: req.(*kmsg.FetchRequest), answer: answer}
-	head := FetchHead{SessionID: f.req.SessionID, SessionEpoch: f.req.SessionEpoch, UsesTopicID: true, Isolation: ReadLogEnd}
+	head := session.Head{SessionID: f.req.SessionID, SessionEpoch: f.req.SessionEpoch, UsesTopicID: true, Isolation: ReadLogEnd}
 	for _, t := range f.req.Topics {
 		for _, p := range t.Partitions {
-			head.Partitions = append(head.Partitions, FetchPartition{
-				SessionKey: SessionKey{ID: t.TopicID, Partition: p.Partition},
+			head.Partitions = append(head.Partitions, session.Partition{
+				Key: session.Key{ID: t.TopicID, Partition: p.Partition},
 				FetchRequest: FetchRequest{
 					Offset: p.FetchOffset, MaxBytes: int(p.PartitionMaxBytes), CurrentLeaderEpoch: p.CurrentLeaderEpoch,
 					LastFetchedEpoch: p.LastFetchedEpoch, Isolation: ReadLogEnd, Replica: f.req.ReplicaState.ID, ReplicaEpoch: f.req.ReplicaState.Epoch,
@@ -497,7 +534,7 @@ func (n *simNode) serve(req kmsg.Request, answer func(kmsg.Response)) {
 	head.ApplySyncTags(unsynced, isReport)
 	for _, t := range f.req.ForgottenTopics {
 		for _, p := range t.Partitions {
-			head.Forgotten = append(head.Forgotten, SessionKey{ID: t.TopicID, Partition: p})
+			head.Forgotten = append(head.Forgotten, session.Key{ID: t.TopicID, Partition: p})
 		}
 	}
 	if err := n.sessions.Begin(&head, &f.ctx); err != nil {
@@ -552,7 +589,7 @@ func (s *simulation) deleteRecords(partition int) {
 	if perr != nil {
 		s.t.Fatal(perr)
 	}
-	start, err := p.deleteBelow(ToHighWatermark)
+	start, err := p.DeleteBelow(ToHighWatermark)
 	if err != nil {
 		return
 	}

@@ -174,7 +174,7 @@ func (s *strays) askLeader(l *stray, state *metadata.Partition, done func(end pr
 		return
 	}
 	answer := func(end protocol.EpochEndOffset, err error) { s.exec.Post(func() { done(end, err == nil) }) }
-	if err := s.m.askEpochEnd(state.Leader, state.LeaderEpoch, l.TopicPartition, l.LastEpoch, answer); err != nil {
+	if err := s.m.fetchers.AskEpochEnd(state.Leader, state.LeaderEpoch, l.TopicPartition, l.LastEpoch, answer); err != nil {
 		done(protocol.EpochEndOffset{}, false)
 	}
 }

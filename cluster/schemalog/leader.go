@@ -80,7 +80,7 @@ func (l *Leader) partition(r *request) (*replica.Partition, *protocol.Error) {
 	case p.Leadership().LeaderEpoch > r.leaderEpoch:
 		return nil, errReplaced
 	}
-	start, err := p.ListOffset(replica.EarliestTimestamp, r.leaderEpoch, replica.ReadCommitted)
+	start, err := p.ListOffset(protocol.EarliestTimestamp, r.leaderEpoch, replica.ReadCommitted)
 	if err != nil {
 		return nil, notServed(err)
 	}

@@ -31,7 +31,7 @@ func (l *Leader) read(p *replica.Partition, r *request, reply func([]byte, *prot
 
 func readPage(p *replica.Partition, r *request) (*page, *protocol.Error) {
 	// Unlike a fetch, this fails while a new leader's high watermark may be below that of its predecessor.
-	end, err := p.ListOffset(replica.LatestTimestamp, r.leaderEpoch, replica.ReadCommitted)
+	end, err := p.ListOffset(protocol.LatestTimestamp, r.leaderEpoch, replica.ReadCommitted)
 	if err != nil {
 		return nil, notServed(err)
 	}

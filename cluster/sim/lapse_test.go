@@ -37,12 +37,12 @@ func TestLastNodeRefusesBeforeAppending(t *testing.T) {
 		if code := w.fetchAtEnd(leader); code != protocol.None {
 			w.failf("a consumer gets %s", code)
 		}
-		if !leader.Requests().Replicas.LeaseLapsed() {
+		if !leader.Requests().Replicas.Lease().Lapsed() {
 			w.failf("the metric shows no lapse")
 		}
 		p := w.produce(watched, false)
 		w.brokersExcept(leader)[0].start()
-		w.runUntil("writes continue", func() bool { return len(p.acked) > 0 && !leader.Requests().Replicas.LeaseLapsed() })
+		w.runUntil("writes continue", func() bool { return len(p.acked) > 0 && !leader.Requests().Replicas.Lease().Lapsed() })
 	})
 }
 

@@ -3,12 +3,12 @@ package tier
 import (
 	"errors"
 
-	"kserver/cluster/replica"
+	"kserver/cluster/replica/fetcher"
 	"kserver/cluster/tier/manifest"
 )
 
-// ReadState implements replica.RemoteStates, from a fresh manifest and the index of its last segment.
-func (m *Manager) ReadState(topicID [16]byte, index int32, done func(*replica.RemoteState, error)) {
+// ReadState implements fetcher.RemoteStates, from a fresh manifest and the index of its last segment.
+func (m *Manager) ReadState(topicID [16]byte, index int32, done func(*fetcher.RemoteState, error)) {
 	id := manifest.Partition{TopicID: topicID, Index: index}
 	m.Refresh(id, func(read *manifest.Manifest, err error) {
 		if err != nil {
@@ -19,7 +19,7 @@ func (m *Manager) ReadState(topicID [16]byte, index int32, done func(*replica.Re
 	})
 }
 
-func (m *Manager) stateAtEnd(read *manifest.Manifest) (*replica.RemoteState, error) {
+func (m *Manager) stateAtEnd(read *manifest.Manifest) (*fetcher.RemoteState, error) {
 	last, ok := read.Last()
 	if !ok {
 		return nil, errors.New("the manifest has no segment")
@@ -28,5 +28,5 @@ func (m *Manager) stateAtEnd(read *manifest.Manifest) (*replica.RemoteState, err
 	if err != nil {
 		return nil, err
 	}
-	return &replica.RemoteState{Start: read.Start, End: last.End, LastEpoch: last.LastEpoch, Epochs: x.Epochs, Producers: x.Producers}, nil
+	return &fetcher.RemoteState{Start: read.Start, End: last.End, LastEpoch: last.LastEpoch, Epochs: x.Epochs, Producers: x.Producers}, nil
 }

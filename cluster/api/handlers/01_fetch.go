@@ -6,6 +6,7 @@ import (
 	"kserver/cluster/api/quota"
 	"kserver/cluster/replica"
 	"kserver/cluster/replica/purgatory"
+	"kserver/cluster/replica/session"
 	"kserver/engine/index"
 	"kserver/protocol"
 )
@@ -48,8 +49,8 @@ type delayedFetch struct {
 	b    *Broker
 	r    *Request
 	req  protocol.FetchRequest
-	head replica.FetchHead
-	ctx  replica.FetchContext
+	head session.Head
+	ctx  session.Fetch
 
 	minBytes, maxBytes int64
 	maxWait            time.Duration
@@ -184,23 +185,23 @@ func (f *delayedFetch) readHead() {
 		isolation = replica.ReadLogEnd
 		if f.isFollower() {
 			f.r.exempt()
-			f.b.Replicas.FetchedBy(req.ReplicaID)
+			f.b.Replicas.Lease().Contacts().FetchedBy(req.ReplicaID)
 		}
 	} else if len(req.Rack) > 0 && f.b.Replicas.RackAware() {
 		f.rack = string(req.Rack)
 	}
-	*h = replica.FetchHead{
+	*h = session.Head{
 		SessionID: req.SessionID, SessionEpoch: req.SessionEpoch, UsesTopicID: req.Version >= 13,
 		Isolation: isolation, Partitions: h.Partitions[:0], Forgotten: h.Forgotten[:0],
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		key := replica.SessionKey{Topic: f.b.Replicas.NameOf(t.Name), ID: t.ID}
+		key := session.Key{Topic: f.b.Replicas.NameOf(t.Name), ID: t.ID}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			key.Partition = p.Index
-			h.Partitions = append(h.Partitions, replica.FetchPartition{
-				SessionKey: key,
+			h.Partitions = append(h.Partitions, session.Partition{
+				Key: key,
 				FetchRequest: replica.FetchRequest{
 					Offset: p.Offset, MaxBytes: int(p.MaxBytes), CurrentLeaderEpoch: p.CurrentLeaderEpoch,
 					LastFetchedEpoch: p.LastFetchedEpoch, Isolation: isolation,
@@ -215,7 +216,7 @@ func (f *delayedFetch) readHead() {
 	}
 	for i := range req.Forgotten {
 		t := &req.Forgotten[i]
-		key := replica.SessionKey{Topic: f.b.Replicas.NameOf(t.Name), ID: t.ID}
+		key := session.Key{Topic: f.b.Replicas.NameOf(t.Name), ID: t.ID}
 		for _, key.Partition = range t.Partitions {
 			h.Forgotten = append(h.Forgotten, key)
 		}
@@ -231,8 +232,8 @@ func (f *delayedFetch) resolve() {
 	var err *protocol.Error
 	for i := range f.ctx.Partitions {
 		p := &f.ctx.Partitions[i]
-		if i == 0 || !p.SameTopic(&f.ctx.Partitions[i-1].SessionKey) {
-			t, err = f.topic(&p.SessionKey)
+		if i == 0 || !p.SameTopic(&f.ctx.Partitions[i-1].Key) {
+			t, err = f.topic(&p.Key)
 		}
 		if f.errs[i] = err; t != nil {
 			f.parts[i], f.errs[i] = t.Partition(p.Partition)
@@ -371,14 +372,14 @@ func (f *delayedFetch) replyData(included []int) {
 	r, parts := f.r, f.ctx.Partitions
 	topics := 0
 	for i := range included {
-		if i == 0 || !parts[included[i-1]].SameTopic(&parts[included[i]].SessionKey) {
+		if i == 0 || !parts[included[i-1]].SameTopic(&parts[included[i]].Key) {
 			topics++
 		}
 	}
 	w := fetchWriter{f: f, buf: getBuffer()}
 	b := w.enc.Begin((*w.buf)[:0], r.Version, r.CorrelationID, r.throttleMs(), protocol.None, f.ctx.SessionID(), topics)
 	for len(included) > 0 {
-		first, n := &parts[included[0]].SessionKey, 1
+		first, n := &parts[included[0]].Key, 1
 		for n < len(included) && parts[included[n]].SameTopic(first) {
 			n++
 		}

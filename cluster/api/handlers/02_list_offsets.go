@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/protocol"
 )
 
@@ -31,10 +32,10 @@ func handle02ListOffsets(b *Broker, r *Request) {
 		return
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
-	seen := make(map[replica.SessionKey]int)
+	seen := make(map[engine.TopicPartition]int)
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			seen[replica.SessionKey{Topic: req.Topics[i].Topic, Partition: p.Partition}]++
+			seen[engine.TopicPartition{Topic: req.Topics[i].Topic, Partition: p.Partition}]++
 		}
 	}
 	wait := &delayedListOffsets{b: b, r: r, resp: resp}
@@ -47,7 +48,7 @@ func handle02ListOffsets(b *Broker, r *Request) {
 			part.Partition = rp.Partition
 			var found replica.OffsetAndTimestamp
 			p, err := offsetsPartition(b, &req, rt.Topic, rp)
-			if seen[replica.SessionKey{Topic: rt.Topic, Partition: rp.Partition}] > 1 {
+			if seen[engine.TopicPartition{Topic: rt.Topic, Partition: rp.Partition}] > 1 {
 				err = errDuplicatePartition
 			}
 			if err == nil {
@@ -92,8 +93,8 @@ var errDuplicatePartition = protocol.Errorf(protocol.InvalidRequest, "The reques
 
 // minVersionOf maps each special timestamp to the first version that supports it.
 var minVersionOf = map[int64]int16{
-	replica.LatestTimestamp: 1, replica.EarliestTimestamp: 1, replica.MaxTimestamp: 7,
-	replica.EarliestLocalTimestamp: 8, replica.LatestTieredTimestamp: 9, replica.EarliestPendingUploadTimestamp: 11,
+	protocol.LatestTimestamp: 1, protocol.EarliestTimestamp: 1, protocol.MaxTimestamp: 7,
+	protocol.EarliestLocalTimestamp: 8, protocol.LatestTieredTimestamp: 9, protocol.EarliestPendingUploadTimestamp: 11,
 }
 
 // Replica ids of clients that are not brokers.

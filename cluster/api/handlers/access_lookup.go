@@ -7,6 +7,7 @@ import (
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/cluster/replica/session"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 	"kserver/security/acl"
@@ -33,7 +34,7 @@ func (r *Request) topic(b *Broker, op acl.Operation, byID bool, name string, id 
 }
 
 // topic finds a topic of a Fetch. A consumer needs Read on it, and a follower ClusterAction.
-func (f *delayedFetch) topic(key *replica.SessionKey) (*replica.Topic, *protocol.Error) {
+func (f *delayedFetch) topic(key *session.Key) (*replica.Topic, *protocol.Error) {
 	byID := f.r.Version >= 13
 	switch {
 	case f.req.ReplicaID < 0:
@@ -57,11 +58,11 @@ func (f *delayedFetch) beginSession() *protocol.Error {
 	switch h := &f.head; {
 	case f.r.access.broker == nil:
 	case f.req.ReplicaID >= 0 && !f.isFollower():
-		if h.SessionID = replica.InvalidSessionID; h.SessionEpoch == replica.InitialEpoch {
-			h.SessionEpoch = replica.FinalEpoch
+		if h.SessionID = protocol.NoSession; h.SessionEpoch == protocol.InitialSessionEpoch {
+			h.SessionEpoch = protocol.FinalSessionEpoch
 		}
-	case f.req.ReplicaID < 0 && h.SessionEpoch == replica.InitialEpoch && !f.mayReadAny():
-		h.SessionEpoch = replica.FinalEpoch
+	case f.req.ReplicaID < 0 && h.SessionEpoch == protocol.InitialSessionEpoch && !f.mayReadAny():
+		h.SessionEpoch = protocol.FinalSessionEpoch
 	}
 	return f.b.Sessions.Begin(&f.head, &f.ctx)
 }

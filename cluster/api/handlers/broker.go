@@ -22,6 +22,7 @@ import (
 	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/cluster/replica/session"
 	"kserver/cluster/schemacheck"
 	"kserver/cluster/schemalog"
 	"kserver/engine"
@@ -80,7 +81,7 @@ type Identity struct {
 type DataPlane struct {
 	Replicas *replica.Manager
 	// Sessions holds the incremental fetch sessions (KIP-227).
-	Sessions *replica.SessionCache
+	Sessions *session.Cache
 	// Shares manages the share partitions that this broker leads.
 	Shares *share.Manager
 	// TxnLink adds partitions that this broker leads to transactions, and writes their markers.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/replica"
+	"kserver/cluster/replica/session"
 	"kserver/protocol"
 	"kserver/security/acl"
 )
@@ -121,7 +122,7 @@ func TestLongFiltersAreRefused(t *testing.T) {
 
 func TestNoFetchSessionWithoutPermission(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	b.Replicas, b.Sessions = replica.NewManager(replica.Config{Image: b.Image}), replica.NewSessionCache(10, time.Now)
+	b.Replicas, b.Sessions = replica.NewManager(replica.Config{Image: b.Image}), session.NewCache(session.Config{Slots: 10, Now: time.Now})
 	fetch := func(replicaID int32, topic string) *kmsg.FetchResponse {
 		req := kmsg.NewPtrFetchRequest()
 		req.ReplicaID, req.SessionEpoch = replicaID, 0

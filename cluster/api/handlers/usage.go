@@ -73,7 +73,7 @@ func (f *delayedFetch) countTopics(sent bool) {
 		if failed = failed || res.Err != nil && !res.AwaitsRemote; res.Range != nil {
 			bytes += res.Range.Len()
 		}
-		if bytes == 0 && !failed || i+1 < len(f.results) && parts[i+1].SameTopic(&parts[i].SessionKey) {
+		if bytes == 0 && !failed || i+1 < len(f.results) && parts[i+1].SameTopic(&parts[i].Key) {
 			continue
 		}
 		if !sent {

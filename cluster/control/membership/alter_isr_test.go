@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
+	"kserver/cluster/replica/state"
 	"kserver/internal/clock"
 	"kserver/protocol"
 )
@@ -31,7 +32,7 @@ func TestISRs(t *testing.T) {
 	}
 	var results []string
 	for i := range int32(3) {
-		s.AlterISR(replica.ISRChange{TopicID: [16]byte{9}, Partition: i, ISR: []replica.BrokerState{{ID: 1, Epoch: 77}, {ID: 2, Epoch: 78}}}, func(r replica.ISRResult) {
+		s.AlterISR(replica.ISRChange{TopicID: [16]byte{9}, Partition: i, ISR: []state.Member{{ID: 1, Epoch: 77}, {ID: 2, Epoch: 78}}}, func(r replica.ISRResult) {
 			code := protocol.None
 			if r.Err != nil {
 				code = r.Err.Code

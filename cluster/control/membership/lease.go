@@ -7,13 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/replica/lease"
 )
 
 // Leaders is the partitions that this broker leads. replica.Manager implements it. No method may block or call the Member.
 type Leaders interface {
-	SetLease(end time.Time)
-	TakesAcksOne() bool
-	SetAnnounced(known bool)
+	Lease() *lease.Lease
 	Drain(handovers []metadata.Handover) (drained []int64)
 	Undrained() []metadata.PartitionID
 	EndDrains(handovers []metadata.Handover)
@@ -27,8 +26,8 @@ const (
 	renewalDelay = 50 * time.Millisecond
 )
 
-// lease is the broker's side of the leases in the heartbeat responses. Member.mu guards it.
-type lease struct {
+// leaseRenewal is the broker's side of the leases in the heartbeat responses. Member.mu guards it.
+type leaseRenewal struct {
 	sent time.Time // of the heartbeat in flight
 	void bool      // a connection was lost since then
 	// draining holds the handovers that no later lease has withdrawn. asked is when the last one was added.
@@ -42,7 +41,7 @@ func (m *Member) reportLease(r *metadata.BrokerReport) {
 	if m.cfg.Leaders == nil {
 		return
 	}
-	if r.Drained, r.AcksOne = m.cfg.Leaders.Drain(m.lease.draining), m.lease.acksOne; m.cfg.Leaders.TakesAcksOne() {
+	if r.Drained, r.AcksOne = m.cfg.Leaders.Drain(m.lease.draining), m.lease.acksOne; m.cfg.Leaders.Lease().TakesAcksOne() {
 		r.AcksOne = append(slices.Clip(r.AcksOne), m.cfg.NodeID)
 	}
 	if m.leaving != nil || len(r.Drained) > 0 {
@@ -64,15 +63,15 @@ func (m *Member) renewLease(resp *kmsg.BrokerHeartbeatResponse) time.Duration {
 	case !ok:
 		granted.Duration = m.cfg.AssumedLease
 	}
-	leaders.SetAnnounced(!ok || m.cfg.Alone() || slices.Contains(granted.AcksOne, m.cfg.NodeID))
+	leaders.Lease().SetAnnounced(!ok || m.cfg.Alone() || slices.Contains(granted.AcksOne, m.cfg.NodeID))
 	l.acksOne = slices.DeleteFunc(granted.AcksOne, func(id int32) bool { return id == m.cfg.NodeID })
 	withdrawn := l.replace(granted.Handovers, now)
 	switch {
 	case resp.IsFenced:
-		leaders.SetLease(now)
+		leaders.Lease().Set(now)
 	case granted.Duration > 0 && (!l.void || m.cfg.Alone()):
 		leaders.EndDrains(withdrawn)
-		leaders.SetLease(l.sent.Add(granted.Duration))
+		leaders.Lease().Set(l.sent.Add(granted.Duration))
 		withdrawn = nil
 	}
 	l.draining = append(l.draining, withdrawn...) // they may have been carried out, and this broker has not seen it yet
@@ -83,7 +82,7 @@ func (m *Member) renewLease(resp *kmsg.BrokerHeartbeatResponse) time.Duration {
 }
 
 // replace makes handovers the current ones, and returns those of other partitions that were current.
-func (l *lease) replace(handovers []metadata.Handover, now time.Time) (withdrawn []metadata.Handover) {
+func (l *leaseRenewal) replace(handovers []metadata.Handover, now time.Time) (withdrawn []metadata.Handover) {
 	listed := make(map[metadata.PartitionID]bool, len(handovers))
 	for _, h := range handovers {
 		listed[h.PartitionID] = true
@@ -103,7 +102,7 @@ func (m *Member) ConnectionLost() {
 	defer m.mu.Unlock()
 	if m.cfg.Leaders != nil && m.phase >= joined && !m.lease.void {
 		m.lease.void = true
-		m.cfg.Leaders.SetLease(m.cfg.Clock.Now())
+		m.cfg.Leaders.Lease().Set(m.cfg.Clock.Now())
 		m.cfg.Clock.AfterFunc(renewalDelay, m.Beat)
 	}
 }

@@ -100,7 +100,7 @@ type Member struct {
 	lastResponse      time.Time // time of the last successful heartbeat response
 	stalled           bool      // the last heartbeat reported a hung disk
 	phase             phase
-	lease             lease
+	lease             leaseRenewal
 	answering         bool              // Config.LogEnds is running
 	logEnds           []metadata.LogEnd // its result, for the next heartbeat
 	leaving           func()

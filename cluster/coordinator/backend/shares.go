@@ -82,7 +82,7 @@ func (s *Shares) endOffset(p assign.Partition, done func(int64)) {
 		return
 	}
 	one := kmsg.NewListOffsetsRequestTopicPartition()
-	one.Partition, one.Timestamp = p.Index, replica.LatestTimestamp
+	one.Partition, one.Timestamp = p.Index, protocol.LatestTimestamp
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 7, -1
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{one}}}

@@ -78,7 +78,7 @@ func (p *Partition) resetOffset(done func(int64, *protocol.Error)) {
 		Query: replica.OffsetQuery{Timestamp: p.m.cfg.Settings(p.key.Group).Begin(p.m.cfg.Clock.Now()), CurrentLeaderEpoch: p.epoch},
 		Done: func(at replica.OffsetAndTimestamp, err *protocol.Error) {
 			if err == nil && at.Offset < 0 { // no record is that recent
-				at, err = p.log.ListOffset(replica.LatestTimestamp, p.epoch, replica.ReadUncommitted)
+				at, err = p.log.ListOffset(protocol.LatestTimestamp, p.epoch, replica.ReadUncommitted)
 			}
 			done(at.Offset, err)
 		},

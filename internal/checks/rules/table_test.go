@@ -89,9 +89,17 @@ var allowed = []rule{
 
 	// Partitions.
 	{"cluster/replica/purgatory", nil},
-	{"cluster/replica", []string{
-		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/policy", "cluster/replica/purgatory", "engine/...", "protocol/...",
+	{"cluster/replica/perbroker", nil},
+	{"cluster/replica/state", []string{"cluster/metadata", "cluster/replica/purgatory"}},
+	{"cluster/replica/lease", []string{"cluster/metadata", "cluster/peer", "cluster/replica/perbroker"}},
+	{"cluster/replica/fetcher", []string{
+		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/replica/lease", "cluster/replica/purgatory", "engine", "protocol/...",
 	}},
+	{"cluster/replica", []string{
+		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/policy", "cluster/replica/...", "engine/...", "protocol/...",
+	}},
+	{"cluster/replica/session", []string{"cluster/replica", "protocol"}},
+	{"cluster/replica/replicatest", []string{"cluster/metadata", "cluster/replica", "engine"}},
 
 	// Tiered storage.
 	{"cluster/tier/manifest", []string{"cluster/metadata", "engine/...", "protocol/flexible", "protocol/operations"}},
@@ -101,8 +109,8 @@ var allowed = []rule{
 		"cluster/metadata", "cluster/replica", "cluster/tier/bucket", "cluster/tier/manifest", "engine/...", "protocol/...",
 	}},
 	{"cluster/tier", []string{
-		"cluster/metadata", "cluster/replica", "cluster/tier/backup", "cluster/tier/bucket", "cluster/tier/manifest", "engine/...",
-		"protocol/...",
+		"cluster/metadata", "cluster/replica", "cluster/replica/fetcher", "cluster/tier/backup", "cluster/tier/bucket",
+		"cluster/tier/manifest", "engine/...", "protocol/...",
 	}},
 
 	// The log of the schema registry.
@@ -166,7 +174,7 @@ var allowed = []rule{
 		"cluster/configs", "cluster/control/balancer", "cluster/control/elect", "cluster/control/evidence", "cluster/metadata",
 		"cluster/agreement", "cluster/policy", "engine", "protocol/...", "security/acl", "security/sasl",
 	}},
-	{"cluster/control/membership", []string{"cluster/metadata", "cluster/peer", "cluster/replica", "protocol"}},
+	{"cluster/control/membership", []string{"cluster/metadata", "cluster/peer", "cluster/replica", "cluster/replica/lease", "protocol"}},
 	{"cluster/control", []string{
 		"cluster/configs", "cluster/control/...", "cluster/disks", "cluster/metadata", "cluster/peer", "engine/...", "protocol/...",
 		"cluster/agreement", "cluster/policy", "security/acl",
@@ -197,14 +205,14 @@ var allowed = []rule{
 		"cluster/agreement",
 	}},
 	{"cluster/metrics", []string{
-		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
+		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica/...",
 		"cluster/tier/...", "engine", "netio", "pagecache", "protocol", "protocol/operations", "security/certificates",
 		"cluster/schemacheck", "cluster/schemalog", "schema/store", "cluster/link",
 	}},
 	{"cluster", []string{
 		"cluster/adopt", "cluster/agreement",
 		"cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
-		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica", "cluster/transport",
+		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica/...", "cluster/transport",
 		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit", "security/certificates", "cluster/tier/...",
 		"cluster/schemacheck", "cluster/schemalog", "schema/store", "cluster/link",
 	}},
