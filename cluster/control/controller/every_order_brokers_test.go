@@ -90,9 +90,8 @@ func (o *orders) leaderSteps(id int32, try func(name string, do func())) {
 	n := &o.nodes[id]
 	if n.end == o.committed {
 		try("a write with acks=1", func() {
-			if o.beat(id, metadata.BrokerReport{}); o.state.Leader == id && o.now.Before(n.leaseEnd) && n.handover == 0 {
-				n.end++
-				o.acked = n.end
+			if o.beat(id, metadata.BrokerReport{}); o.state.Leader == id {
+				o.writeAlone(n)
 			}
 			o.blackout = noBlackout
 		})
@@ -121,7 +120,7 @@ func (o *orders) halt(id int32, how string) {
 	}
 	var report metadata.BrokerReport
 	if o.state.Leader == id {
-		for o.replicate(); slices.ContainsFunc(o.state.ISR, o.lacksAcked); { // the drain waits for a follower that has stopped
+		for o.replicate(); !o.drains(o.asLeader()); { // the drain waits for a follower that has stopped
 			o.expireSession()
 		}
 		report = o.afterDrain()
@@ -142,7 +141,7 @@ func (o *orders) replicate() {
 
 // afterDrain returns the report of a leader whose ISR has all its records.
 func (o *orders) afterDrain() (report metadata.BrokerReport) {
-	if o.acked > o.committed && slices.ContainsFunc(o.state.ELR, o.lacksAcked) {
+	if r := o.asLeader(); o.drains(r) && r.ELRIsUndrained(false) {
 		report.Undrained = []metadata.PartitionID{orderPartition}
 		for _, id := range o.state.ELR {
 			o.nodes[id].undrained = true
@@ -283,18 +282,10 @@ func (o *orders) passTime() {
 	}
 	leader := &o.nodes[p.Leader]
 	o.replicate()
-	o.call(&kmsg.AlterPartitionRequest{BrokerID: p.Leader, BrokerEpoch: leader.epoch, Topics: []kmsg.AlterPartitionRequestTopic{{
-		TopicID:    orderPartition.TopicID,
-		Partitions: []kmsg.AlterPartitionRequestTopicPartition{{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, NewISR: running}},
-	}}})
+	o.reviewISR()
 	o.updateNotes()
-	if len(running) >= o.minISR {
-		if len(o.state.ISR) < len(running) || len(o.state.ELR) > 0 {
-			o.fail("the leader cannot commit")
-		}
-		leader.end++
-		o.committed, o.acked = leader.end, leader.end
-		o.replicate()
+	if o.commit() != (len(running) >= o.minISR) {
+		o.fail("the leader cannot commit, or does so with too few replicas")
 	}
 	if leader.yields {
 		o.completeDrain(p.Leader)
