@@ -23,6 +23,8 @@ declare -A step_packages=(
 common_paths='^(go\.(mod|sum)|\.ci/(run|steps\.sh|affected\.sh))$'
 # The interop tests share their helpers and clients.
 interop_paths='^(release/releases\.txt|interop/(broker/|java/|node/|python/|tools/|wire/|go\.|[^/]*\.(go|sh)$))'
+# These files decide whether a follower may continue a compacted log, with exceptions for mirrors and for restored partitions.
+first_copy_paths='^cluster/replica/(first_copy|completeness|follower|fetcher/)'
 
 # step_paths has a regular expression for the changed files that add the step. Most of these steps run the whole program, so its
 # imports would select them for any change. Each line of an expression is one alternative.
@@ -33,18 +35,21 @@ declare -A step_paths=(
 ^engine/(index/|producer/|internal/(ondisk|segment)/|clean_shutdown|leader_epoch|manager_open|log_load|.*recover)"
 	[link]="$interop_paths
 ^(cluster/(link|peer|transport)|engine/producer|internal/dialect|security/clientconfig)/
-^(client|cluster|protocol)/(.*[/_])?(link|mirror)"
+^(client|cluster|protocol)/(.*[/_])?(link|mirror)
+$first_copy_paths"
 	[tiered]="$interop_paths
 ^(cluster/tier|engine/objstore|cmd/kserver/internal/restore)/
 ^(client|cluster|cmd/kserver|engine)/.*(tier|remote|restore|upload|recovery_point|retention)
-^(engine/(log_pin|log_start|range_outside)|cluster/(store_report|replica/(hold|open_txns)))"
+^(engine/(log_pin|log_start|range_outside)|cluster/(store_report|replica/(hold|open_txns)))
+$first_copy_paths"
 	[registry]="$interop_paths
 ^(schema|web/registry|interop/registry|cmd/kserver/internal/gate)/
 ^(client/schemas/|cluster/schema|cmd/kserver/http|web/[^/]*\$)"
 	[selftest]='^\.ci/'
 	[javascript]='^web/console/(browser|static)/'
-	[race-core]="^engine/|^$core_packages/[^/]*\.go\$"
-	[disks]='^(engine/(internal/disk/|vfs/os|space|placement|journal_replay)|cluster/control/(controller|elect|evidence|balancer?)/|cmd/kserver/small_disks)'
+	# The tests of links with real brokers are in cmd/kserver.
+	[race-core]="^(engine|cluster/(replica|link))/|^$core_packages/[^/]*\.go\$"
+	[disks]='^(engine/(internal/disk/|vfs/os|space|placement|journal_replay)|cluster/control/(controller|elect|evidence|balancer)/|cmd/kserver/small_disks)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
 	[giouring]='^netio/'
 	[package]='^(release/(build\.sh|check\.sh|go\.|manual|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'
@@ -144,8 +149,9 @@ mentioned() {
 		{ grep -qsE "${step_words[$1]}" $code || git grep -qE "${step_words[$1]}" "$3" -- $code; }
 }
 
-# choose_steps sets $affected, and sets $chosen to those of chosen_steps that the change affects. Without a known base it chooses
-# everything. That includes a fresh clone: it equals its upstream, so nothing says where the change under test begins.
+# choose_steps sets $affected, sets $edited to the packages whose own Go files have changed, and sets $chosen to those of
+# chosen_steps that the change affects. Without a known base it chooses everything.
+# That includes a fresh clone: it equals its upstream, so nothing says where the change under test begins.
 choose_steps() {
 	local base changed name
 	chosen=("${chosen_steps[@]}")
@@ -154,6 +160,7 @@ choose_steps() {
 		return
 	fi
 	changed=$(changed_files "$base")
+	edited=$(sed -n 's#^\(.*\)/[^/]*\.go$#kserver/\1#p' <<<"$changed" | sort -u | comm -12 - <(go list -e ./... | sort))
 	if name=$(grep -m 1 -E "$common_paths" <<<"$changed"); then
 		echo "$name has changed, so every step is chosen"
 		return

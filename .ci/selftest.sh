@@ -56,6 +56,16 @@ expect 0 'tiered !migration'
 commit
 sed -i /uploaded/d engine/log.go
 CI_BASE=HEAD expect 0 'tiered'
+commit
+change cluster/replica/first_copy.go 'package replica'
+CI_BASE=HEAD expect 0 'link tiered race-core'
+commit
+change cluster/link/link.go 'package link'
+CI_BASE=HEAD expect 0 'link race-core'
+echo 'echo "$edited" >>'"'$tmp/ran'" >"$tmp/race.sh"
+change netio/loop.go 'package netio'
+CI_BASE=HEAD expect 0 'kserver/netio !kserver/engine'
+rm "$tmp/race.sh"
 change go.sum
 expect 0 "$everything"
 commit

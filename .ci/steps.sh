@@ -9,7 +9,8 @@
 #   race      checked, with the race detector (race_test)
 
 staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
-mypy=mypy==1.18.2
+mypy=(mypy==1.18.2 mypy_extensions==1.2.0 pathspec==1.1.1)
+helm=kubernetes-helm=4.2.0
 largest_binary=$((64 * 1024 * 1024))
 
 # The giouring back-end uses internals of the runtime, which the linker forbids by default.
@@ -17,6 +18,7 @@ giouring=(-tags giouring -ldflags=-checklinkname=0)
 
 # The step race leaves out two sets of packages that are slow under the race detector. ./cluster exercises most of their code.
 # race-core runs the first set if one of them has changed. race-rest runs the second: tools, netio, and code on one goroutine.
+# A package of the second set whose own files have changed is raced by the step race too.
 core_packages='(engine|cluster/(replica|control/(controller|quorum))|cmd/kserver)'
 rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/checks/(manual|obeyed|rules)|schema/(avro|jsonschema|protobuf))'
 
@@ -53,12 +55,14 @@ race_test() {
 	CGO_ENABLED=1 go_test "${checked[@]}" -race -gcflags=all=-dwarf=false -parallel "$(nproc)" "$@"
 }
 
-# race_packages GREP_ARGUMENT... runs race_test on the affected packages that grep selects. The planted bugs have their own step.
+# affected_among GREP_ARGUMENT... prints the affected packages that grep selects.
+affected_among() { [ -z "$affected" ] || go list $affected | grep -E "$@" || true; }
+
+# race_packages GREP_ARGUMENT... runs race_test on those packages. The planted bugs have their own step.
 race_packages() {
 	local packages
-	[ -n "$affected" ] || return 0
-	packages=$(go list $affected)
-	if packages=$(grep -E "$@" <<<"$packages"); then race_test -skip '^TestPlanted' $packages; fi
+	packages=$(affected_among "$@")
+	[ -z "$packages" ] || race_test -skip '^TestPlanted' $packages
 }
 
 # ship FILE builds kserver as a release does: one static file without symbols.
@@ -152,7 +156,7 @@ step_lint() { lint ./...; }
 # The type check of the Python code outside tests.
 step_python() {
 	python3 -m venv "$work/venv"
-	"$work/venv/bin/pip" install -q --disable-pip-version-check "$mypy" \
+	"$work/venv/bin/pip" install -q --disable-pip-version-check -c interop/python/constraints.txt "${mypy[@]}" \
 		"$(sed -n 's/^confluent-kafka.*==/confluent-kafka==/p' interop/python/requirements.txt)"
 	"$work/venv/bin/mypy" --strict --cache-dir "$work/mypy" .ci/*.py bench/incidents/clients/*.py
 }
@@ -244,7 +248,7 @@ step_clean() {
 step_tiered() {
 	command -v micromamba >/dev/null || { echo "this step installs MinIO and rclone from conda-forge, and needs micromamba"; return 1; }
 	need_binary
-	micromamba create -y -q -p "$work/s3" -c conda-forge minio-server minio-client rclone
+	micromamba create -y -q -p "$work/s3" -c conda-forge minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41 rclone=1.73.3
 	local PATH=$PATH:$work/s3/bin
 	go_test -count=1 ./engine/objstore/s3 ./cluster/tier/bucket
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part tiered
@@ -288,7 +292,11 @@ step_simulation() {
 # Rounds 0 to 9 of the generated requests.
 step_protocol-fuzz() { generate -run '^TestProtocolFuzzing$/^generated$/^.$'; }
 
-step_race() { race_packages -v "$rarely_raced|^kserver/$core_packages\$"; }
+step_race() {
+	local packages
+	packages=$({ affected_among -v "$rarely_raced|^kserver/$core_packages\$" && grep -E "$rarely_raced" <<<"$edited"; } || true)
+	[ -z "$packages" ] || race_test -skip '^TestPlanted' $packages
+}
 
 step_race-core() { race_packages "^kserver/$core_packages\$"; }
 
@@ -339,7 +347,7 @@ step_console() {
 step_helm() {
 	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
 	need_binary
-	micromamba create -y -q -p "$work/kubernetes" -c conda-forge kubernetes-helm 'kubernetes-server>=1.34' etcd
+	micromamba create -y -q -p "$work/kubernetes" -c conda-forge "$helm" kubernetes-server=1.34.3 etcd=3.4.16
 	go_test -count=1 -timeout 30m ./internal/checks/chart -tools "$work/kubernetes/bin" -kserver "$work/kserver"
 }
 
@@ -384,7 +392,7 @@ step_sweeps-rest() {
 }
 
 step_simulation-rest() {
-	simulate 50 150
+	simulate 50 400 # so many also show that each incident occurs
 	simulate 200 50 -sim.tiered
 	simulate_links 24 96
 }
@@ -504,7 +512,7 @@ step_pods() {
 	need_binary
 	need_commands containerd:containerd runc:runc /usr/lib/cni/bridge:containernetworking-plugins etcd:etcd-server iptables:iptables \
 		conntrack:conntrack ip:iproute2 openssl:openssl pgrep:procps
-	micromamba create -y -q -p "$work/node" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm coredns
+	micromamba create -y -q -p "$work/node" -c conda-forge kubernetes-{server,node,client}=1.34.3 "$helm" coredns=1.8.4
 	mkdir "$work/last"
 	git archive $last | tar -x -C "$work/last"
 	(cd "$work/last" && ship kserver)

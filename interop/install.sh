@@ -54,12 +54,12 @@ kerberos() {
 		echo "interop/install.sh: no Kerberos server" >&2
 }
 
-# A copy of the requirements file marks a complete installation for later runs.
+# A copy of both files marks a complete installation for later runs.
 python_clients() {
-	! cmp -s python/requirements.txt .venv/installed || return 0
+	! cat python/{requirements,constraints}.txt | cmp -s - .venv/installed || return 0
 	python3 -m venv --clear .venv
-	retry .venv/bin/pip install -q --disable-pip-version-check -r python/requirements.txt
-	cp python/requirements.txt .venv/installed
+	retry .venv/bin/pip install -q --disable-pip-version-check -r python/requirements.txt -c python/constraints.txt
+	cat python/{requirements,constraints}.txt >.venv/installed
 }
 
 # To update the lock file: npm install --package-lock-only --omit-lockfile-registry-resolved

@@ -6,7 +6,7 @@ mkdir -p "$1/go"
 cd "$1"
 mvn -q -B -f "$here/pom.xml" dependency:copy-dependencies -DoutputDirectory="$PWD/jars"
 python3 -m venv venv
-venv/bin/pip install -q --disable-pip-version-check testcontainers==4.15.0 packaging==25.0
+venv/bin/pip install -q --disable-pip-version-check -r "$here/requirements.txt"
 npm install --prefix . --no-audit --no-fund --ignore-scripts --loglevel=error @testcontainers/kafka@12.2.0 testcontainers@12.2.2 \
 	"node-runtime@npm:node-linux-$(node -p process.arch)@22.23.3"
 sed 1,2d "$here/module.go" >go/main.go
