@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	"kserver/internal/rowsort"
 )
 
 // Place is a position resolved to an offset (At), together with the partition's offset range [Start,
@@ -48,6 +46,6 @@ func Locate(ctx context.Context, adm *kadm.Client, topic string, partitions []in
 	for partition, at := range found[topic] {
 		places = append(places, Place{Partition: partition, Start: e.Start[topic][partition], End: e.End[topic][partition], At: at})
 	}
-	rowsort.By(places, func(a, b Place) int { return int(a.Partition - b.Partition) })
+	slices.SortFunc(places, func(a, b Place) int { return int(a.Partition - b.Partition) })
 	return places, nil
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/internal/rowsort"
 	"kserver/protocol"
 )
 
@@ -17,7 +16,7 @@ type replicaState = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 // is also an observer only if it has come back with another directory.
 func CurrentObservers(p *kmsg.DescribeQuorumResponseTopicPartition) (out []replicaState) {
 	observers := slices.Clone(p.Observers)
-	rowsort.StableBy(observers, func(a, b replicaState) int { return cmp.Compare(b.LastFetchTimestamp, a.LastFetchTimestamp) })
+	slices.SortStableFunc(observers, func(a, b replicaState) int { return cmp.Compare(b.LastFetchTimestamp, a.LastFetchTimestamp) })
 	for _, o := range observers {
 		if slices.ContainsFunc(p.CurrentVoters, func(v replicaState) bool { return protocol.StandbyID(v.ReplicaID) == o.ReplicaID }) {
 			continue
@@ -32,6 +31,6 @@ func CurrentObservers(p *kmsg.DescribeQuorumResponseTopicPartition) (out []repli
 			out = append(out, o)
 		}
 	}
-	rowsort.By(out, func(a, b replicaState) int { return cmp.Compare(a.ReplicaID, b.ReplicaID) })
+	slices.SortFunc(out, func(a, b replicaState) int { return cmp.Compare(a.ReplicaID, b.ReplicaID) })
 	return out
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/internal/health"
-	"kserver/internal/rowsort"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
@@ -165,7 +164,7 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 		sums[key] = sum
 	}
 	rows, rate := slices.AppendSeq([]operations.UsageRow{}, maps.Values(sums)), UsageOrders[order]
-	rowsort.By(rows, func(a, b operations.UsageRow) int {
+	slices.SortFunc(rows, func(a, b operations.UsageRow) int {
 		return cmp.Or(cmp.Compare(rate(b), rate(a)), cmp.Compare(a.Broker, b.Broker),
 			cmp.Compare(a.User, b.User), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Topic, b.Topic))
 	})
@@ -174,7 +173,7 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 
 // TopPartitions returns the partitions sorted by one of the UsageOrders that count bytes, the largest first.
 func (u Usage) TopPartitions(order string) []operations.PartitionLoad {
-	return rowsort.StableBy(slices.Clone(u.Partitions), func(a, b operations.PartitionLoad) int {
+	return slices.SortedStableFunc(slices.Values(u.Partitions), func(a, b operations.PartitionLoad) int {
 		return cmp.Or(cmp.Compare(rateOf(&b.Traffic, order), rateOf(&a.Traffic, order)),
 			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -182,7 +181,7 @@ func (u Usage) TopPartitions(order string) []operations.PartitionLoad {
 
 // TopBrokers is like TopPartitions, for the brokers.
 func (u Usage) TopBrokers(order string) []operations.BrokerLoad {
-	return rowsort.StableBy(slices.Clone(u.Brokers), func(a, b operations.BrokerLoad) int {
+	return slices.SortedStableFunc(slices.Values(u.Brokers), func(a, b operations.BrokerLoad) int {
 		return cmp.Compare(rateOf(b.Traffic, order), rateOf(a.Traffic, order))
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
-	"kserver/internal/rowsort"
 	"kserver/security/acl"
 )
 
@@ -63,7 +62,7 @@ func newACLLine(kind kmsg.ACLResourceType, name string, pattern kmsg.ACLResource
 }
 
 func showACLs(out *output, lines []aclLine) error {
-	rowsort.By(lines, func(a, b aclLine) int {
+	slices.SortFunc(lines, func(a, b aclLine) int {
 		return cmp.Or(strings.Compare(a.Resource, b.Resource), strings.Compare(a.Name, b.Name), strings.Compare(a.Pattern, b.Pattern),
 			strings.Compare(a.Principal, b.Principal), strings.Compare(a.Operation, b.Operation), strings.Compare(a.Host, b.Host), strings.Compare(a.Permission, b.Permission))
 	})

@@ -17,7 +17,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/internal/rowsort"
 )
 
 // differ finds the steps from the state of a cluster to that of a Manifest.
@@ -373,7 +372,7 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 		return err
 	})
 	removed, remove := command.NewPart("acl", "", "removed"), kmsg.NewPtrDeleteACLsRequest()
-	rowsort.By(have, func(a, b aclLine) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortFunc(have, func(a, b aclLine) int { return strings.Compare(a.String(), b.String()) })
 	for _, l := range have {
 		name := l.Name
 		if l.Resource == "cluster" { // it belongs to no prefix

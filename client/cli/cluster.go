@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
-	"kserver/internal/rowsort"
 	"kserver/protocol/operations"
 )
 
@@ -201,7 +200,7 @@ func newAPIsCommand(c *connection) *cobra.Command {
 		for _, k := range resp.ApiKeys {
 			list = append(list, apiLine{k.ApiKey, apiName(k.ApiKey), k.MinVersion, k.MaxVersion})
 		}
-		rowsort.By(list, func(a, b apiLine) int { return cmp.Compare(a.Key, b.Key) })
+		slices.SortFunc(list, func(a, b apiLine) int { return cmp.Compare(a.Key, b.Key) })
 		return s.out.show(list, func(w io.Writer) error {
 			rows := make([][]string, len(list))
 			for i, k := range list {

@@ -16,7 +16,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/internal/rowsort"
 )
 
 // resource is a config resource: a topic, broker, group or client metrics subscription.
@@ -191,7 +190,7 @@ func (cc *clusterClient) describeConfig(ctx context.Context, r resource, keys ..
 		e.synonyms = c.ConfigSynonyms
 		entries = append(entries, e)
 	}
-	rowsort.By(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
 	return entries, nil
 }
 

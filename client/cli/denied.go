@@ -16,7 +16,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/internal/rowsort"
 	"kserver/security/acl"
 )
 
@@ -155,7 +154,7 @@ func (cc *clusterClient) topicAccess(ctx context.Context, names []string) ([]kms
 	if err != nil {
 		return nil, err
 	}
-	rowsort.By(resp.Topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(deref(a.Topic), deref(b.Topic)) })
+	slices.SortFunc(resp.Topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(deref(a.Topic), deref(b.Topic)) })
 	return resp.Topics, nil
 }
 

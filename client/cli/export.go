@@ -17,7 +17,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"kserver/client"
-	"kserver/internal/rowsort"
 )
 
 const exportHelp = `Print the topics with their own settings, the ACLs and the quotas as YAML, for kserver apply. The same
@@ -191,7 +190,7 @@ func (cc *clusterClient) readTopics(
 			topics = append(topics, t)
 		}
 	}
-	rowsort.By(topics, func(a, b ManifestTopic) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(topics, func(a, b ManifestTopic) int { return strings.Compare(a.Name, b.Name) })
 	return topics, nil
 }
 
@@ -200,7 +199,7 @@ func groupACLs(lines []aclLine) []manifestACL {
 	key := func(l aclLine) []string {
 		return []string{l.Principal, l.Resource, l.Name, l.Pattern, l.Host, l.Permission}
 	}
-	rowsort.By(lines, func(a, b aclLine) int {
+	slices.SortFunc(lines, func(a, b aclLine) int {
 		return cmp.Or(slices.Compare(key(a), key(b)), cmp.Compare(a.Operation, b.Operation))
 	})
 	acls := []manifestACL{}
@@ -227,6 +226,6 @@ func (cc *clusterClient) readQuotas(ctx context.Context) ([]manifestQuota, error
 		}
 		quotas = append(quotas, q)
 	}
-	rowsort.By(quotas, func(a, b manifestQuota) int { return strings.Compare(a.Entity.String(), b.Entity.String()) })
+	slices.SortFunc(quotas, func(a, b manifestQuota) int { return strings.Compare(a.Entity.String(), b.Entity.String()) })
 	return quotas, nil
 }

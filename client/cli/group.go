@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
-	"kserver/internal/rowsort"
 )
 
 func newGroupCommand(environ []string) *cobra.Command {
@@ -100,7 +99,7 @@ func (cc *clusterClient) listGroups(ctx context.Context) ([]groupLine, error) {
 			list = append(list, groupLine{Name: g.Group, Type: strings.ToLower(g.GroupType), State: g.GroupState, ProtocolType: g.ProtocolType})
 		}
 	}
-	rowsort.By(list, func(a, b groupLine) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(list, func(a, b groupLine) int { return strings.Compare(a.Name, b.Name) })
 	return list, nil
 }
 

@@ -16,7 +16,6 @@ import (
 
 	"kserver/client"
 	"kserver/internal/lag"
-	"kserver/internal/rowsort"
 )
 
 // addLag fills in the lag of the groups, as far as the cluster reports it.
@@ -286,7 +285,7 @@ func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e extent)
 	for _, p := range e.offline {
 		add(partitionID{p.Topic, p.Partition}, groupMember{})
 	}
-	rowsort.By(list, func(a, b groupOffset) int {
+	slices.SortFunc(list, func(a, b groupOffset) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return list, total

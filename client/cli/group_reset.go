@@ -20,7 +20,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/internal/rowsort"
 )
 
 const resetHelp = `Reset the committed offsets of a consumer group, so that it reads records again or skips them.
@@ -149,7 +148,7 @@ func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e cli
 			rows = append(rows, row)
 		}
 	}
-	rowsort.By(rows, func(a, b resetRow) int {
+	slices.SortFunc(rows, func(a, b resetRow) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return rows, nil

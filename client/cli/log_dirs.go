@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
-	"kserver/internal/rowsort"
 )
 
 // logDirLine is a log directory of a broker; sizes are in bytes, -1 if unknown.
@@ -94,7 +93,7 @@ func newLogDirsCommand(c *connection) *cobra.Command {
 				list = append(list, newLogDirLine(shard.Meta.NodeID, &resp.Dirs[i]))
 			}
 		}
-		rowsort.By(list, func(a, b logDirLine) int {
+		slices.SortFunc(list, func(a, b logDirLine) int {
 			return cmp.Or(cmp.Compare(a.Broker, b.Broker), strings.Compare(a.Dir, b.Dir))
 		})
 		return s.out.show(list, func(w io.Writer) error {

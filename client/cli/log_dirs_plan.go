@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/client"
-	"kserver/internal/rowsort"
 )
 
 const (
@@ -216,7 +215,7 @@ func (l *dirLayout) cancel() {
 // changes returns the replicas that are moving, or that the plan moves, sorted by name.
 func (l *dirLayout) changes() []*dirReplica {
 	list := slices.DeleteFunc(slices.Clone(l.replicas), func(r *dirReplica) bool { return r.goal == r.dir && r.heading == r.dir })
-	rowsort.By(list, func(a, b *dirReplica) int { return a.compare(b.topicPartition) })
+	slices.SortFunc(list, func(a, b *dirReplica) int { return a.compare(b.topicPartition) })
 	return list
 }
 

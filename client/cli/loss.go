@@ -13,7 +13,6 @@ import (
 
 	"kserver/client/command"
 	"kserver/internal/retention"
-	"kserver/internal/rowsort"
 )
 
 // defaultKeys has the broker setting from which a topic inherits each of retention.Keys.
@@ -99,7 +98,7 @@ func (cc *clusterClient) defaultLosses(ctx context.Context, broker string, chang
 	for limits, topics := range alike {
 		losses = append(losses, cc.countLosses(ctx, limits, topics)...)
 	}
-	rowsort.By(losses, command.Loss.Compare)
+	slices.SortFunc(losses, command.Loss.Compare)
 	if err == nil {
 		_, err = cc.visibleACLs(ctx, &hidden)
 	}

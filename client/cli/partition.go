@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
-	"kserver/internal/rowsort"
 )
 
 func newPartitionCommand(environ []string) *cobra.Command {
@@ -83,7 +82,7 @@ func (sel *selection) resolve(topics kadm.TopicDetails) (list []kadm.PartitionDe
 			wanted = append(wanted, topicPartition{name, index})
 		}
 	}
-	rowsort.By(wanted, topicPartition.compare)
+	slices.SortFunc(wanted, topicPartition.compare)
 	for _, name := range slices.Compact(wanted) {
 		t, ok := topics[name.topic]
 		if !ok {

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"kserver/client"
-	"kserver/internal/rowsort"
 )
 
 // This file reads and writes the JSON of kafka-reassign-partitions.sh. That of kafka-leader-election.sh
@@ -124,7 +123,7 @@ func parsePartitionFile(r io.Reader) ([]fileEntry, error) {
 	case len(file.Partitions) == 0:
 		return nil, fmt.Errorf("the file lists no partitions; the format is %s", fileExample)
 	}
-	rowsort.By(file.Partitions, func(a, b fileEntry) int { return a.compare(b.topicPartition) })
+	slices.SortFunc(file.Partitions, func(a, b fileEntry) int { return a.compare(b.topicPartition) })
 	for i, e := range file.Partitions[1:] {
 		if e.topicPartition == file.Partitions[i].topicPartition {
 			return nil, fmt.Errorf("%s is listed twice", e.topicPartition)

@@ -16,7 +16,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/internal/rowsort"
 )
 
 func quotaHelp() string {
@@ -142,8 +141,8 @@ func newQuotaListCommand(c *connection) *cobra.Command {
 			}
 			list = append(list, line)
 		}
-		rowsort.By(list, func(a, b quotaLine) int { return strings.Compare(a.Entity.String(), b.Entity.String()) })
-		rowsort.By(rows, slices.Compare)
+		slices.SortFunc(list, func(a, b quotaLine) int { return strings.Compare(a.Entity.String(), b.Entity.String()) })
+		slices.SortFunc(rows, slices.Compare)
 		return s.out.show(list, func(w io.Writer) error { return Table(w, "ENTITY QUOTA VALUE", rows) })
 	})
 	return cmd

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/internal/lag"
-	"kserver/internal/rowsort"
 )
 
 // lagAge is how long the lag of all groups is cached.
@@ -114,7 +113,7 @@ func (v *visit) consumption(m *metadata) (consumption, error) {
 			return consumption{}, err
 		}
 		for _, rows := range found.byTopic {
-			rowsort.By(rows, func(a, b groupRow) int { return strings.Compare(a.Name, b.Name) })
+			slices.SortFunc(rows, func(a, b groupRow) int { return strings.Compare(a.Name, b.Name) })
 		}
 		return found, nil
 	})

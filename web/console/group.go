@@ -9,7 +9,6 @@ import (
 
 	"kserver/client"
 	"kserver/internal/lag"
-	"kserver/internal/rowsort"
 )
 
 // groupDescription is the JSON output of kserver group describe.
@@ -108,7 +107,7 @@ func showGroup(v *visit) (any, error) {
 	for _, l := range slices.Concat(lags, uncommitted) {
 		rows = append(rows, offsetRow{l, readers[l.TopicPartition]})
 	}
-	rowsort.By(rows, offsetColumns[0].less)
+	slices.SortFunc(rows, offsetColumns[0].less)
 	page.Offsets = newList(v.URL, rows, func(o offsetRow) string { return o.Topic }, offsetColumns)
 	page.History = v.handler.lagHistory.plot(name)
 	return page, nil

@@ -2,10 +2,10 @@ package console
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
-	"kserver/internal/rowsort"
 	"kserver/protocol/operations"
 )
 
@@ -81,7 +81,7 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 	} else if lagging > 1 {
 		add(false, "/groups?sort=-behind", "Groups", "%d groups have a lag of more than %s.", lagging, span(highLag))
 	}
-	rowsort.StableBy(list, func(a, b issue) int {
+	slices.SortStableFunc(list, func(a, b issue) int {
 		switch {
 		case a.Critical == b.Critical:
 			return 0

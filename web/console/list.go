@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"kserver/internal/rowsort"
 )
 
 // pageSize is the number of rows per page.
@@ -77,7 +75,7 @@ func newList[T any](at *url.URL, rows []T, name func(T) string, columns []sortin
 					next = "-" + c.key
 				}
 				rows = slices.Clone(rows)
-				rowsort.StableBy(rows, func(a, b T) int {
+				slices.SortStableFunc(rows, func(a, b T) int {
 					if descending {
 						a, b = b, a
 					}
@@ -140,6 +138,6 @@ func (l list[T]) Hidden() []link {
 			out = append(out, link{key, values[0]})
 		}
 	}
-	rowsort.By(out, func(a, b link) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(out, func(a, b link) int { return strings.Compare(a.Path, b.Path) })
 	return out
 }

@@ -8,8 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kserver/internal/rowsort"
 )
 
 // metadata holds the brokers, topics and partitions of the cluster.
@@ -33,9 +31,9 @@ func fetchMetadata(ctx context.Context, client *kgo.Client) (*metadata, error) {
 	if resp.ClusterID != nil {
 		m.Cluster = *resp.ClusterID
 	}
-	rowsort.By(m.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	slices.SortFunc(m.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	m.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic == nil })
-	rowsort.By(m.Topics, func(a, b kmsg.MetadataResponseTopic) int { return compareName(a, *b.Topic) })
+	slices.SortFunc(m.Topics, func(a, b kmsg.MetadataResponseTopic) int { return compareName(a, *b.Topic) })
 	for _, t := range m.Topics {
 		m.Partitions += len(t.Partitions)
 	}

@@ -2,9 +2,8 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"sync"
-
-	"kserver/internal/rowsort"
 )
 
 // overview is the data of overview.html.
@@ -57,7 +56,7 @@ func showOverview(v *visit) (any, error) {
 	}
 	if noGroups == nil {
 		o.Groups = len(groups)
-		rowsort.By(groups, func(a, b groupRow) int {
+		slices.SortFunc(groups, func(a, b groupRow) int {
 			return cmp.Or(cmp.Compare(b.Lag.Behind, a.Lag.Behind), cmp.Compare(b.Lag.Records, a.Lag.Records))
 		})
 		for _, g := range groups[:min(len(groups), maxLagging)] {

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"kserver/internal/rowsort"
 	"kserver/schema/catalog"
 	"kserver/security/acl"
 	"kserver/web/registry"
@@ -79,7 +78,7 @@ func showSubjects(v *visit) (any, error) {
 			rows = append(rows, latest)
 		}
 	}
-	rowsort.By(rows, subjectColumns[0].less)
+	slices.SortFunc(rows, subjectColumns[0].less)
 	return subjectsPage{topic, newList(v.URL, rows, func(r catalog.Version) string { return r.Subject }, subjectColumns)}, nil
 }
 

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"kserver/internal/rowsort"
 	"kserver/protocol/operations"
 )
 
@@ -104,8 +104,8 @@ func newStorage(dirs kadm.DescribedAllLogDirs, err error) *storage {
 		}
 		s.Dirs = append(s.Dirs, dir)
 	})
-	rowsort.By(s.Dirs, func(a, b logDir) int { return cmp.Or(cmp.Compare(a.Broker, b.Broker), strings.Compare(a.Path, b.Path)) })
-	rowsort.By(s.Moves.Items, func(a, b dirMove) int { // those in progress first
+	slices.SortFunc(s.Dirs, func(a, b logDir) int { return cmp.Or(cmp.Compare(a.Broker, b.Broker), strings.Compare(a.Path, b.Path)) })
+	slices.SortFunc(s.Moves.Items, func(a, b dirMove) int { // those in progress first
 		return cmp.Or(cmp.Compare(b.CopiedBytes, a.CopiedBytes), comparePartitions(a.Partition, b.Partition), cmp.Compare(a.Broker, b.Broker))
 	})
 	return s
