@@ -221,7 +221,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.leave(ctx)
 	b.groups.Close()
 	b.replicas.AbandonFollowers()
-	errs = append(errs, b.front.Drain(ctx))
+	errs = append(errs, b.front.Shutdown(ctx))
 	return errors.Join(append(errs, b.Close())...)
 }
 

@@ -121,7 +121,7 @@ func (n *Node) handlers() *handlers.Broker {
 		Identity: handlers.Identity{Configs: n.cfg.Broker, Live: n.live, ClusterID: n.logs.ClusterID, Endpoints: n.env.Endpoints},
 		DataPlane: handlers.DataPlane{
 			Replicas: n.replicas, Sessions: n.newSessionCache(),
-			Shares: n.shares, TxnLink: n.txnLink, RemoteSize: n.remoteSize, SchemaLog: n.schemaLog.Leader, Validator: n.validator,
+			Shares: n.shares, TxnRouter: n.txnRouter, RemoteSize: n.remoteSize, SchemaLog: n.schemaLog.Leader, Validator: n.validator,
 			FilesExhausted: n.segmentFilesExhausted, StoreFingerprint: n.storeFingerprint(), TakePoint: n.takePoint, Links: n.links,
 		},
 		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},

@@ -13,7 +13,7 @@ import (
 	"kserver/cluster/coordinator/share/deadletter"
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
-	"kserver/cluster/coordinator/txnlink"
+	"kserver/cluster/coordinator/txnrouter"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/protocol"
@@ -76,11 +76,11 @@ func (n *Node) createStreamsTopic(t streams.InternalTopic, done func(error)) {
 // composeTransactions creates the transaction coordinator, and the link between coordinators and partition
 // leaders across brokers.
 func (n *Node) composeTransactions() error {
-	markers := &txnlink.Markers{
+	markers := &txnrouter.Markers{
 		Replicas: n.replicas, Offsets: n.endOffsets, Do: n.env.Do, Clock: n.env.Clock, Timer: n.wheel,
 		Timeout: n.cfg.Broker.Network.AnswerTimeout / 2, // so that the response is sent in time
 	}
-	n.txnLink = &txnlink.Link{
+	n.txnRouter = &txnrouter.Router{
 		NodeID: n.cfg.Broker.NodeID, Image: n.control.Image, Peers: n.peers, Nodes: n.control.BrokerNode,
 		Timeout: n.cfg.Broker.Network.AnswerTimeout, ProducerID: n.control.NewProducerID, Markers: markers, Latest: n.control.LatestImage,
 	}
@@ -89,26 +89,26 @@ func (n *Node) composeTransactions() error {
 	n.txns, err = txn.New(txn.Config{
 		Partitions: t.Partitions, MaxTimeout: t.MaxTimeout, IDExpiration: t.IDExpiration, AbortInterval: t.AbortInterval,
 		ExpiryInterval: t.ExpiryInterval, AddWait: t.AddWait, MaxWaiting: n.env.Limits.CoordinatorQueue,
-		Storage: &backend.Storage{Replicas: n.replicas, Topic: txn.TopicName, Do: n.env.Do}, Cluster: n.txnLink,
+		Storage: &backend.Storage{Replicas: n.replicas, Topic: txn.TopicName, Do: n.env.Do}, Cluster: n.txnRouter,
 		Timer: n.wheel, Clock: n.env.Clock, Majority: &n.majority, Background: n.env.Disks, Logger: n.logger,
 	})
-	n.txnLink.Coordinator = n.txns
-	hanging := &txnlink.Hanging{
-		Link: n.txnLink, Replicas: n.replicas, Interval: t.AbortInterval, Timer: n.wheel, Do: n.env.Do, Logger: n.logger,
+	n.txnRouter.Coordinator = n.txns
+	hanging := &txnrouter.Hanging{
+		Router: n.txnRouter, Replicas: n.replicas, Interval: t.AbortInterval, Timer: n.wheel, Do: n.env.Do, Logger: n.logger,
 	}
 	hanging.Start()
 	return err
 }
 
 // endOffsets ends a producer's transaction on a partition of __consumer_offsets.
-func (n *Node) endOffsets(partition int32, m txnlink.Marker, done func(protocol.ErrorCode)) {
+func (n *Node) endOffsets(partition int32, m txnrouter.Marker, done func(protocol.ErrorCode)) {
 	n.groups.EndTransaction(partition, group.Ending(m), done)
 }
 
 // addOffsetsPartition asks the transaction coordinator to add a local partition of __consumer_offsets to
 // a transaction, or to verify that it was added.
 func (n *Node) addOffsetsPartition(e group.TxnPartition, done func(protocol.ErrorCode)) {
-	n.txnLink.AddPartitions(txn.Addition{
+	n.txnRouter.AddPartitions(txn.Addition{
 		TransactionalID: e.TransactionalID, ProducerID: e.ProducerID, ProducerEpoch: e.ProducerEpoch, Broker: true,
 		Partitions: []engine.TopicPartition{{Topic: group.TopicName, Partition: e.Partition}},
 	}, e.VerifyOnly, func(codes []protocol.ErrorCode) { done(codes[0]) })

@@ -18,7 +18,7 @@ import (
 	"kserver/cluster/coordinator/share"
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
-	"kserver/cluster/coordinator/txnlink"
+	"kserver/cluster/coordinator/txnrouter"
 	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
@@ -50,7 +50,7 @@ type Node struct {
 	wheel       *coordinator.Wheel
 	groups      *group.Coordinator
 	txns        *txn.Coordinator
-	txnLink     *txnlink.Link
+	txnRouter   *txnrouter.Router
 	shares      *share.Manager
 	shareStates *state.Coordinator
 	shareClient *state.Client

@@ -186,7 +186,7 @@ func TestLateMarkerIsDoneUnlessTransactionIsOpen(t *testing.T) {
 				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
 			}}
 			code := make(chan int16, 1)
-			b.txnLink.WriteMarkers(b.cfg.Broker.NodeID, req, func(resp *kmsg.WriteTxnMarkersResponse, _ error) {
+			b.txnRouter.WriteMarkers(b.cfg.Broker.NodeID, req, func(resp *kmsg.WriteTxnMarkersResponse, _ error) {
 				code <- resp.Markers[0].Topics[0].Partitions[0].ErrorCode
 			})
 			return protocol.ErrorCode(<-code)

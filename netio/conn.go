@@ -148,7 +148,7 @@ func (c *Conn) yield() {
 }
 
 // settle turns reading on or off as the limits require. It ends a finishing, half-closed or
-// draining connection that has nothing left to do.
+// connection that has nothing left to do in a shutdown.
 func (c *Conn) settle() {
 	if c.state != connOpen {
 		return
@@ -169,8 +169,8 @@ func (c *Conn) settle() {
 		c.Finish(errTruncatedFrame)
 	case peerDone:
 		c.Finish(nil)
-	case c.loop.draining:
-		c.Finish(ErrDrained)
+	case c.loop.shuttingDown:
+		c.Finish(ErrShutDown)
 	}
 }
 
@@ -248,7 +248,7 @@ func (l *Loop) adopt(ln *listener, a arrival, t *tlsSession) {
 	if err := l.drv.attach(c); err != nil {
 		c.Close(err)
 	}
-	if l.stopping || l.draining {
+	if l.stopping || l.shuttingDown {
 		c.Close(ErrServerClosed)
 	}
 	if t != nil {

@@ -28,7 +28,7 @@
 // may be called from any goroutine that is not a loop.
 //
 // Lock order: Server.mu, Server.admissionMu, handshakes.mu. mailbox.mu is a leaf lock.
-// Server.mu is held during Listen, Accept, Start and Close, and while Drain posts to the loops.
+// Server.mu is held during Listen, Accept, Start and Close, and while Shutdown posts to the loops.
 //
 // The process should run with GOMAXPROCS >= 2. A loop that sleeps in the kernel keeps its P until
 // the scheduler takes it away; with a single P, all other goroutines are blocked until then.

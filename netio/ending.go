@@ -59,11 +59,11 @@ func peerSeemsGone(fd int) bool {
 	return err != nil || info.Retransmits >= ackRetransmits || info.Probes > ackRetransmits
 }
 
-// dropGonePeers keeps a drain from waiting for the full socket of a peer that is gone.
+// dropGonePeers keeps a shutdown from waiting for the full socket of a peer that is gone.
 func (l *Loop) dropGonePeers() {
 	for c := l.stalled.head; c != nil; c = c.links[listStalled].next {
 		if peerSeemsGone(c.fd) {
-			c.Close(ErrDrained)
+			c.Close(ErrShutDown)
 		}
 	}
 	if l.nconns > 0 {

@@ -180,8 +180,8 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 	t.Parallel()
 	errEnd := errors.New("end")
 	for want, end := range map[error]func(*Conn){
-		ErrDrained: func(c *Conn) { c.loop.drain() },
-		errEnd:     func(c *Conn) { c.Finish(errEnd) },
+		ErrShutDown: func(c *Conn) { c.loop.beginShutdown() },
+		errEnd:      func(c *Conn) { c.Finish(errEnd) },
 	} {
 		t.Run(want.Error(), func(t *testing.T) {
 			eachTransport(t, func(t *testing.T, b transport) {
@@ -227,8 +227,8 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 	}
 }
 
-// A peer that is gone, or has stopped reading, does not hold up a drain until its timeout.
-func TestDrainGivesUpOnSilentPeers(t *testing.T) {
+// A peer that is gone, or has stopped reading, does not hold up a shutdown until its timeout.
+func TestShutdownGivesUpOnSilentPeers(t *testing.T) {
 	t.Parallel()
 	for name, peer := range map[string]struct {
 		gone  bool
@@ -250,7 +250,7 @@ func TestDrainGivesUpOnSilentPeers(t *testing.T) {
 				})
 				ctx, cancel := context.WithTimeout(t.Context(), halfCloseGrace*3/4)
 				defer cancel()
-				if err := s.Drain(ctx); err != nil {
+				if err := s.Shutdown(ctx); err != nil {
 					t.Error(err)
 				}
 			})

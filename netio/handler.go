@@ -29,8 +29,8 @@ var (
 	// ErrServerClosed is the close reason of connections closed by Server.Close. Listen and Start
 	// return it on a closed server.
 	ErrServerClosed = errors.New("netio: server closed")
-	// ErrDrained is the close reason of connections that Server.Drain closed after their last response.
-	ErrDrained = errors.New("netio: server draining")
+	// ErrShutDown is the close reason of connections that Server.Shutdown closed after their last response.
+	ErrShutDown = errors.New("netio: the server shuts down")
 )
 
 // FrameLengthError wraps ErrFrameTooLarge and holds the invalid length.

@@ -43,7 +43,7 @@ func (in *input) buffered() int { return in.end - in.start }
 
 // blocked reports whether the delivery of frames is currently blocked.
 func (c *Conn) blocked() bool {
-	return c.state != connOpen || c.ending || c.input.held != nil || c.input.delivering || c.loop.draining ||
+	return c.state != connOpen || c.ending || c.input.held != nil || c.input.delivering || c.loop.shuttingDown ||
 		c.slots.len >= c.loop.srv.cfg.MaxPendingRequests || c.unread()
 }
 

@@ -9,7 +9,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-tests='TestKernel|TestFullSockets|TestDrain/TLS|TestDrainWithSlowReader/TLS|TestKey|TestCloseNotify|TestForged|TestPipelining/TLS'
+tests='TestKernel|TestFullSockets|TestShutdown/TLS|TestShutdownWithSlowReader/TLS|TestKey|TestCloseNotify|TestForged|TestPipelining/TLS'
 pattern=${1:-"$tests|TestHalfCloseWithFullSocket/./TLS|TestEndWithUnacknowledgedOutput/./TLS"}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

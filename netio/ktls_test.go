@@ -146,7 +146,7 @@ func TestFullSockets(t *testing.T) {
 
 // A stopping server delivers the whole response to a slow client. Kernel TLS would drop the bytes that
 // a full socket has not accepted.
-func TestDrainWithSlowReader(t *testing.T) {
+func TestShutdownWithSlowReader(t *testing.T) {
 	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		src := newSource(t, 1, 1<<20, true)
@@ -161,7 +161,7 @@ func TestDrainWithSlowReader(t *testing.T) {
 		c.send(nil)
 		eventually(t, "the answer has begun", func() bool { return s.Stats().Frames == 1 })
 		drained := make(chan error, 1)
-		go func() { drained <- s.Drain(testContext(t)) }()
+		go func() { drained <- s.Shutdown(testContext(t)) }()
 		c.expect(src.data)
 		if err := wait(t, drained); err != nil {
 			t.Error(err)

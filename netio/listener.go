@@ -163,7 +163,7 @@ func sizeSendBuffer(cfg *Config, fd int) error {
 func (l *Loop) addListener(ln *listener) {
 	ln.index = len(l.listeners)
 	l.listeners = append(l.listeners, ln)
-	if l.stopping || l.draining {
+	if l.stopping || l.shuttingDown {
 		l.closeListener(ln)
 		return
 	}

@@ -65,13 +65,13 @@ type Loop struct {
 
 	reclaiming atomic.Bool // reclaimFiles is posted
 
-	listeners []*listener
-	draining  bool
-	stopping  bool
-	kept      int // kept frames that are not answered yet
+	listeners    []*listener
+	shuttingDown bool
+	stopping     bool
+	kept         int // kept frames that are not answered yet
 
 	done        chan struct{} // closed when the loop has ended
-	quiet       chan struct{} // closed when the last connection of a draining loop is gone
+	quiet       chan struct{} // closed when the last connection is gone in a shutdown
 	quietClosed bool          // quiet has been closed
 	failed      error         // the error that ended the loop; nil after a normal stop
 }
@@ -160,7 +160,7 @@ func (l *Loop) turn() {
 	l.mail.run()
 	l.runTimers()
 	l.runReady()
-	if l.draining && !l.quietClosed && l.nconns == 0 && len(l.listeners) == 0 {
+	if l.shuttingDown && !l.quietClosed && l.nconns == 0 && len(l.listeners) == 0 {
 		l.quietClosed = true
 		close(l.quiet)
 	}
@@ -302,12 +302,12 @@ func (l *Loop) stop(reason error) {
 	}
 }
 
-// drain stops accepting and lets the connections finish their pending requests. It runs on the loop.
-func (l *Loop) drain() {
-	if l.draining {
+// beginShutdown stops accepting and lets the connections finish their pending requests. It runs on the loop.
+func (l *Loop) beginShutdown() {
+	if l.shuttingDown {
 		return
 	}
-	l.draining = true
+	l.shuttingDown = true
 	l.closeListeners()
 	l.dropGonePeers()
 	for _, c := range l.conns {

@@ -41,7 +41,7 @@ func uringUsable() error { return uring.Available() }
 
 // uringDriver is the io_uring(7) back-end. Each listener has one accept in flight. Each connection
 // has one multishot receive into buffers that all connections share. While memory is low, single
-// receives are used instead, because a multishot receive drains the socket. Sends are submitted in
+// receives are used instead, because a multishot receive empties the socket. Sends are submitted in
 // batches by the same system call that waits. io_uring has no sendfile operation, so file ranges
 // use direct system calls. A poll operation waits for a full socket.
 //
@@ -384,7 +384,7 @@ func (d *uringDriver) unlisten(ln *listener) {
 }
 
 // accepted handles the completion of an accept, takes the rest of the turn's share from the backlog,
-// and arms the next accept only if the listener is still accepting. A multishot accept would drain
+// and arms the next accept only if the listener is still accepting. A multishot accept would empty
 // the backlog into descriptors that a paused listener would have to keep open.
 func (d *uringDriver) accepted(h handle, e uring.CQE) {
 	ln := d.loop.listeners[h.slot]

@@ -206,17 +206,17 @@ func (s *Server) Backend() (backend Backend, reason string) {
 // Loops returns the event loops, which New creates. The caller must not modify the slice.
 func (s *Server) Loops() []*Loop { return s.loops }
 
-// Drain shuts the server down gracefully. It stops accepting connections and delivering frames, and
+// Shutdown shuts the server down gracefully. It stops accepting connections and delivering frames, and
 // closes each connection once its peer has received the pending responses. It returns when no
 // connection is left, or with ctx's error if ctx ends first. Call Close afterwards.
-func (s *Server) Drain(ctx context.Context) error {
+func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	if s.state != serverStarted {
 		s.mu.Unlock()
 		return nil
 	}
 	for _, l := range s.loops {
-		l.Post(l.drain)
+		l.Post(l.beginShutdown)
 	}
 	s.mu.Unlock()
 	for _, l := range s.loops {

@@ -546,7 +546,7 @@ func TestReceiveBuffersRunOut(t *testing.T) {
 	})
 }
 
-func TestDrain(t *testing.T) {
+func TestShutdown(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		held := make(chan *Request, 2)
 		reasons := make(chan error, 3)
@@ -563,7 +563,7 @@ func TestDrain(t *testing.T) {
 		eventually(t, "all are open", func() bool { return s.Stats().Connections == 3 })
 		short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		if err := s.Drain(short); !errors.Is(err, context.DeadlineExceeded) {
+		if err := s.Shutdown(short); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("drain with a request open: %v", err)
 		}
 		idle.expectEnd()
@@ -578,12 +578,12 @@ func TestDrain(t *testing.T) {
 			c.Close()
 		}
 		r.Conn().Loop().Post(func() { echo(r) })
-		if err := s.Drain(testContext(t)); err != nil {
+		if err := s.Shutdown(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		busy.expect([]byte("work"))
 		for range 3 {
-			if err := wait(t, reasons); !errors.Is(err, ErrDrained) {
+			if err := wait(t, reasons); !errors.Is(err, ErrShutDown) {
 				t.Errorf("closed with %v", err)
 			}
 		}

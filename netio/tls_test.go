@@ -336,7 +336,7 @@ func TestCloseNotify(t *testing.T) {
 		c.send([]byte("x"))
 		c.expect([]byte("x"))
 		wire.got = nil
-		if err := s.Drain(testContext(t)); err != nil {
+		if err := s.Shutdown(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {

@@ -29,8 +29,8 @@ const (
 	TagEpochLengths = 10_040
 	// TagNotedAt is in a BrokerHeartbeat request: an int64 for each answer in TagLogEnds (metadata.LogEnd.NotedAt).
 	TagNotedAt = 10_050
-	// TagPace is in a BrokerHeartbeat request: how long the broker waits for its disks and followers (metadata.Pace).
-	TagPace = 10_008
+	// TagTimings is in a BrokerHeartbeat request: how long the broker waits for its disks and followers (metadata.Timings).
+	TagTimings = 10_008
 	// TagSlow is in a BrokerHeartbeat response, and in the next request: the slow disks and links (metadata.SlowSet).
 	TagSlow = 10_009
 	// TagUsage is in a BrokerHeartbeat request: the broker's disk use and replica sizes (metadata.Usage).

@@ -166,7 +166,7 @@ type Replicas interface {
 	DamageReports() []metadata.DamageReport
 	OutOfSpace() []metadata.LogEnd
 	LogEnds(questions []metadata.LogEnd) []metadata.LogEnd
-	Pace() *metadata.Pace
+	Timings() *metadata.Timings
 	Slow() metadata.SlowSet
 	SetSlow(metadata.SlowSet)
 }

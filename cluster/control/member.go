@@ -122,7 +122,7 @@ func (p *Plane) report() metadata.BrokerReport {
 	replicas := p.cfg.Replicas()
 	r := metadata.BrokerReport{
 		Losses: p.publisher.Losses(), Damage: replicas.DamageReports(), OutOfSpace: replicas.OutOfSpace(), Stalled: p.Stalls.stalledDirs(),
-		Pace: p.Stalls.pace(), Slow: replicas.Slow(), Contacts: replicas.Lease().Contacts().Report(), Logins: p.cfg.Logins(),
+		Timings: p.Stalls.timings(), Slow: replicas.Slow(), Contacts: replicas.Lease().Contacts().Report(), Logins: p.cfg.Logins(),
 		TimeMs: p.cfg.Clock.Now().UnixMilli(),
 	}
 	if p.cfg.Store != nil {

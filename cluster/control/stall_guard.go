@@ -93,9 +93,9 @@ func (g *StallGuard) stalledDirs() (stalled metadata.DirSet) {
 	return stalled
 }
 
-// pace returns the measurements from which the controller finds disks and links that work, but far slower than others.
-func (g *StallGuard) pace() *metadata.Pace {
-	p := g.cfg.Replicas().Pace()
+// timings returns the measurements from which the controller finds disks and links that work, but far slower than others.
+func (g *StallGuard) timings() *metadata.Timings {
+	p := g.cfg.Replicas().Timings()
 	p.Exempt = !g.cfg.Live.Current().Replication.ExcludeSlow
 	for _, d := range g.cfg.Logs.PartitionDirs() {
 		if p.Bytes += d.AppendedBytes; d.Err == nil {

@@ -22,9 +22,9 @@ type BrokerReport struct {
 	Usage []byte
 	// Stalled holds the log directories whose disk hangs, and Full those that reject producers for lack of space.
 	Stalled, Full DirSet
-	// Pace is nil if the broker does not measure it. Slow repeats the last response of a controller.
-	Pace *Pace
-	Slow SlowSet
+	// Timings is nil if the broker does not measure it. Slow repeats the last response of a controller.
+	Timings *Timings
+	Slow    SlowSet
 	// OutOfSpace lists in-sync followers that could not append their leader's records because their disk is full.
 	OutOfSpace []LogEnd
 	// LogEnds answers the questions in the response to an earlier heartbeat (protocol.TagLogEnds).
@@ -63,7 +63,7 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	if r.TimeMs != 0 {
 		EncodeTime(tags, r.TimeMs)
 	}
-	r.Pace.encode(tags)
+	r.Timings.encode(tags)
 	r.Store.encode(tags)
 	r.Slow.Encode(tags)
 	encodeList(tags, protocol.TagHandovers, r.Drained)
@@ -92,7 +92,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
 	r.Drained, r.Contacts = decodeList[int64](tags, protocol.TagHandovers), decodeList[Contact](tags, protocol.TagContacts)
 	r.AcksOne, r.Undrained = decodeList[int32](tags, protocol.TagAcksOne), decodeList[PartitionID](tags, protocol.TagUndrained)
-	r.Pace, r.Slow, r.Store = decodePace(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
+	r.Timings, r.Slow, r.Store = decodeTimings(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
 	decodeAnswerFields(tags, r.LogEnds)
 	return r, err

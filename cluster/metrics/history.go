@@ -50,7 +50,7 @@ func (src *Sources) Counters() Counters {
 	}
 	c.Partitions, c.Users = src.Replicas.PartitionBytes(), src.Requests.Users.Totals()
 	c.Waits = Waits{src.Requests.ProduceTimes(), map[string]metadata.Waits{}, map[int32]metadata.Waits{}}
-	for _, f := range src.Replicas.Pace().Followers {
+	for _, f := range src.Replicas.Timings().Followers {
 		c.Waits.Followers[f.Broker] = f.Waits
 	}
 	for _, d := range src.Logs.Dirs() {

@@ -29,7 +29,7 @@ func (c *catalogue) load(src *Sources) {
 		s.put(stages, t.Local.Seconds(), "local")
 		s.put(stages, t.Remote.Seconds(), "remote")
 		s.put(stages, t.Throttle.Seconds(), "throttle")
-		for _, f := range src.Replicas.Pace().Followers {
+		for _, f := range src.Replicas.Timings().Followers {
 			s.count(acks, f.Count, itoa(f.Broker))
 			s.put(ackTime, f.Total.Seconds(), itoa(f.Broker))
 		}

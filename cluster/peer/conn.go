@@ -50,7 +50,7 @@ const apiVersionsVersion = 3
 
 // connect opens a connection, performs the handshake, and returns the connection, the socket below its TLS, and
 // the node's supported versions.
-func (l *link) connect(timeout time.Duration) (net.Conn, net.Conn, versions, error) {
+func (l *lane) connect(timeout time.Duration) (net.Conn, net.Conn, versions, error) {
 	ctx, cancel := context.WithTimeout(l.p.closing, timeout)
 	defer cancel()
 	bare, err := l.p.cfg.Dial(ctx, "tcp", l.to.Addr())
@@ -74,7 +74,7 @@ func (l *link) connect(timeout time.Duration) (net.Conn, net.Conn, versions, err
 }
 
 // handshake exchanges ApiVersions, verifies the node's identity, and authenticates.
-func (l *link) handshake(ctx context.Context, conn net.Conn) (versions, error) {
+func (l *lane) handshake(ctx context.Context, conn net.Conn) (versions, error) {
 	ask := l.directRoundTripper(conn)
 	l.client, l.renewal, l.verifyAgain = l.p.cfg.Login(l.to), time.Time{}, false
 	if l.p.cfg.Foreign {
@@ -118,7 +118,7 @@ func withProtocolHint(err error) error {
 	return err
 }
 
-func (l *link) versionsRequest(version int16) *kmsg.ApiVersionsRequest {
+func (l *lane) versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, protocol.PrivateSoftwareName, l.p.cfg.SoftwareVersion
 	return req
@@ -128,7 +128,7 @@ func (l *link) versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 const maxHandshakeBytes = 1 << 20
 
 // directRoundTripper returns a roundTripper for a connection whose reader goroutine has not started.
-func (l *link) directRoundTripper(conn net.Conn) roundTripper {
+func (l *lane) directRoundTripper(conn net.Conn) roundTripper {
 	correlation := int32(-1)
 	return func(req kmsg.Request) (kmsg.Response, error) {
 		correlation++
@@ -145,7 +145,7 @@ func (l *link) directRoundTripper(conn net.Conn) roundTripper {
 
 // sharedRoundTripper returns a roundTripper for a connection that is in use. Only the writer goroutine
 // may call it.
-func (l *link) sharedRoundTripper(conn net.Conn, correlation *int32, lost <-chan struct{}) roundTripper {
+func (l *lane) sharedRoundTripper(conn net.Conn, correlation *int32, lost <-chan struct{}) roundTripper {
 	return func(req kmsg.Request) (kmsg.Response, error) {
 		type result struct {
 			resp kmsg.Response
@@ -175,7 +175,7 @@ const readBufferBytes = 16 << 10
 
 // read passes responses to their calls until the connection is lost. It reports whether the expected
 // node sent any response.
-func (l *link) read(conn net.Conn) (answered bool, err error) {
+func (l *lane) read(conn net.Conn) (answered bool, err error) {
 	r := bufio.NewReaderSize(conn, readBufferBytes)
 	for ; ; answered = true {
 		n, err := readLength(r, l.p.cfg.MaxResponseBytes)
@@ -190,7 +190,7 @@ func (l *link) read(conn net.Conn) (answered bool, err error) {
 }
 
 // receive passes the next response, of n bytes, to its call.
-func (l *link) receive(r io.Reader, n int) error {
+func (l *lane) receive(r io.Reader, n int) error {
 	c := l.next()
 	if c == nil {
 		return errors.New("received a response without a pending request")
@@ -225,7 +225,7 @@ func (l *link) receive(r io.Reader, n int) error {
 }
 
 // next returns the oldest call in flight, or nil if there is none.
-func (l *link) next() *call {
+func (l *lane) next() *call {
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
 	if len(l.inFlight) == 0 {

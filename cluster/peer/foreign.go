@@ -15,7 +15,7 @@ import (
 var errSkipsMarkers = errors.New("it runs a release of kserver before 0.6.0, which hides transaction markers from consumers: upgrade it")
 
 // foreignHandshake is the handshake of an ordinary client; see Config.Foreign.
-func (l *link) foreignHandshake(ctx context.Context, ask roundTripper) (versions, error) {
+func (l *lane) foreignHandshake(ctx context.Context, ask roundTripper) (versions, error) {
 	answer, err := ask(l.versionsRequest(apiVersionsVersion))
 	if err == nil && firstError(answer) == protocol.UnsupportedVersion {
 		answer, err = ask(l.versionsRequest(0))
@@ -46,7 +46,7 @@ func (l *link) foreignHandshake(ctx context.Context, ask roundTripper) (versions
 }
 
 // verifyCluster compares the cluster id in a Metadata response, which needs no permission.
-func (l *link) verifyCluster(known versions, ask roundTripper) error {
+func (l *lane) verifyCluster(known versions, ask roundTripper) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.Topics = req.MaxVersion(), []kmsg.MetadataRequestTopic{}
 	if err := known.choose(req); err != nil {
@@ -64,7 +64,7 @@ func (l *link) verifyCluster(known versions, ask roundTripper) error {
 }
 
 // decode is parse, after the check that the response of another cluster needs.
-func (l *link) decode(frame []byte, req kmsg.Request, correlation int32) (kmsg.Response, error) {
+func (l *lane) decode(frame []byte, req kmsg.Request, correlation int32) (kmsg.Response, error) {
 	const idBytes, codeBytes = 4, 2
 	if !l.p.cfg.Foreign {
 		return parse(frame, req, correlation)

@@ -41,7 +41,7 @@ func (e *WrongNodeError) Error() string {
 type roundTripper func(kmsg.Request) (kmsg.Response, error)
 
 // checkIdentity compares the identity that a node reports with the expected node.
-func (l *link) checkIdentity(other protocol.NodeIdentity) error {
+func (l *lane) checkIdentity(other protocol.NodeIdentity) error {
 	own := l.p.cfg.ClusterID()
 	otherNode := l.to.ID >= 0 && other.NodeID >= 0 && other.NodeID != l.to.ID
 	otherCluster := own != "" && other.ClusterID != "" && other.ClusterID != own
@@ -56,7 +56,7 @@ func (l *link) checkIdentity(other protocol.NodeIdentity) error {
 
 // verifyNode verifies a node that sent no protocol.NodeIdentity. It runs after authentication, because
 // Kafka allows only one request before that.
-func (l *link) verifyNode(known versions, ask roundTripper) error {
+func (l *lane) verifyNode(known versions, ask roundTripper) error {
 	own := l.p.cfg.ClusterID()
 	l.verifyAgain = own == ""
 	if l.to.ID >= 0 && known[protocol.KeyApiVersions].Max >= expectingVersion {
@@ -89,7 +89,7 @@ func (l *link) verifyNode(known versions, ask roundTripper) error {
 const expectingVersion = 5
 
 // isNodeOf asks the remote end whether it is the expected node of the given cluster.
-func (l *link) isNodeOf(clusterID string, ask roundTripper) (bool, error) {
+func (l *lane) isNodeOf(clusterID string, ask roundTripper) (bool, error) {
 	req := l.versionsRequest(expectingVersion)
 	req.ClusterID, req.NodeID = &clusterID, l.to.ID
 	resp, err := ask(req)
@@ -115,7 +115,7 @@ func describeCluster(known versions, ask roundTripper) (string, error) {
 
 // checkByConfigs verifies the node id with DescribeConfigs. A Kafka node describes only its own
 // configs, and returns INVALID_REQUEST for another node id.
-func (l *link) checkByConfigs(known versions, ask roundTripper) error {
+func (l *lane) checkByConfigs(known versions, ask roundTripper) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 4
 	req.Resources = []kmsg.DescribeConfigsRequestResource{

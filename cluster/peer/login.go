@@ -71,7 +71,7 @@ func login(ctx context.Context, client sasl.Client, address string, known versio
 }
 
 // login authenticates, and schedules reauthentication at 80% of the session lifetime (KIP-368).
-func (l *link) login(ctx context.Context, known versions, ask roundTripper) error {
+func (l *lane) login(ctx context.Context, known versions, ask roundTripper) error {
 	lifetime, err := login(ctx, l.client, l.to.Addr(), known, ask)
 	if l.renewal = (time.Time{}); lifetime > 0 {
 		l.renewal = time.Now().Add(lifetime * 8 / 10)

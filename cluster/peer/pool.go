@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// pool implements Pool with sockets: it holds the links to other nodes.
+// pool implements Pool with sockets: it holds the lanes to other nodes.
 type pool struct {
 	cfg       Config
 	formatter *kmsg.RequestFormatter
@@ -22,9 +22,9 @@ type pool struct {
 
 	memory *semaphore.Weighted // the bytes of responses; nil unless Config.Foreign
 
-	mu     sync.Mutex // guards the fields below, and all fields of links and calls
+	mu     sync.Mutex // guards the fields below, and all fields of lanes and calls
 	closed bool
-	links  map[linkKey]*link // each has a goroutine in run
+	lanes  map[laneKey]*lane // each has a goroutine in run
 	// unreachable holds the nodes to which the last connection attempt failed.
 	unreachable map[Node]outage
 }
@@ -35,7 +35,7 @@ type outage struct {
 	misdirected bool // a different node has responded at its address
 }
 
-type linkKey struct {
+type laneKey struct {
 	to    Node
 	class string
 }
@@ -45,7 +45,7 @@ func New(cfg Config) Pool {
 	cfg.ensureDefaults()
 	p := &pool{
 		cfg: cfg, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
-		links: map[linkKey]*link{}, unreachable: map[Node]outage{},
+		lanes: map[laneKey]*lane{}, unreachable: map[Node]outage{},
 	}
 	if cfg.Foreign {
 		p.memory = semaphore.NewWeighted(int64(cfg.MaxResponseBytes))
@@ -54,18 +54,18 @@ func New(cfg Config) Pool {
 	return p
 }
 
-// call is one pending request. It starts in the queue of its link, and then moves to inFlight.
+// call is one pending request. It starts in the queue of its lane, and then moves to inFlight.
 type call struct {
 	req         kmsg.Request
 	done        func(kmsg.Response, error)
 	timer       *time.Timer
 	correlation int32
-	own         bool // sent by the link itself, not by a caller of Send
+	own         bool // sent by the lane itself, not by a caller of Send
 }
 
 // Send implements Client.
 func (p *pool) Send(to Node, class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
-	l, alone := p.enqueue(linkKey{to, class}, &call{req: req, done: done}, timeout)
+	l, alone := p.enqueue(laneKey{to, class}, &call{req: req, done: done}, timeout)
 	if l == nil {
 		return
 	}
@@ -80,17 +80,17 @@ func (p *pool) Send(to Node, class string, req kmsg.Request, timeout time.Durati
 	}
 }
 
-// enqueue adds a call to its link, and reports whether that has no other. It returns no link if the call has failed.
-func (p *pool) enqueue(key linkKey, c *call, timeout time.Duration) (l *link, alone bool) {
+// enqueue adds a call to its lane, and reports whether that has no other. It returns no lane if the call has failed.
+func (p *pool) enqueue(key laneKey, c *call, timeout time.Duration) (l *lane, alone bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		go c.done(nil, ErrClosed)
 		return nil, false
 	}
-	if l = p.links[key]; l == nil {
-		l = &link{linkKey: key, p: p, wake: make(chan struct{}, 1)}
-		p.links[key] = l
+	if l = p.lanes[key]; l == nil {
+		l = &lane{laneKey: key, p: p, wake: make(chan struct{}, 1)}
+		p.lanes[key] = l
 		p.running.Go(l.run)
 	}
 	if len(l.queue)+len(l.inFlight) >= p.cfg.MaxWaiting {
@@ -108,14 +108,14 @@ var errAbandoned = errors.New("the cluster considers the node to be down")
 func (p *pool) Abandon(to Node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, l := range p.links {
+	for _, l := range p.lanes {
 		if l.to != to {
 			continue
 		}
 		l.disconnect(errAbandoned)
 		queued := l.queue
 		l.queue = nil
-		p.running.Go(func() { // safe during Close: link.run is still running
+		p.running.Go(func() { // safe during Close: lane.run is still running
 			for _, c := range queued {
 				c.end(nil, fmt.Errorf("%w: node %d at %s: %w", ErrUnreachable, to.ID, to.Addr(), errAbandoned))
 			}
@@ -177,7 +177,7 @@ func (p *pool) recordAttempt(to Node, err error) error {
 	return err
 }
 
-// end stops the timer and calls done. The call must already be removed from its link.
+// end stops the timer and calls done. The call must already be removed from its lane.
 func (c *call) end(resp kmsg.Response, err error) {
 	c.timer.Stop()
 	c.done(resp, err)

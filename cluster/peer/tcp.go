@@ -74,8 +74,8 @@ func silenceLeft(info *unix.TCPInfo) time.Duration {
 	return maxSilence + 2*roundTrip - silence
 }
 
-// watch closes the link's socket if requests wait for a silent host. It ends when the socket is closed.
-func (l *link) watch(socket *net.TCPConn) {
+// watch closes the lane's socket if requests wait for a silent host. It ends when the socket is closed.
+func (l *lane) watch(socket *net.TCPConn) {
 	var info *unix.TCPInfo
 	raw, err := socket.SyscallConn()
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 	"kserver/protocol"
 )
 
-// writer is the sending side of one connection. The link's goroutine uses it, or a sender who saves that hand-off.
+// writer is the sending side of one connection. The lane's goroutine uses it, or a sender who saves that hand-off.
 type writer struct {
-	l        *link
+	l        *lane
 	conn     net.Conn
 	versions versions
 
-	mu          sync.Mutex // held while writing; it also guards the link's login
+	mu          sync.Mutex // held while writing; it also guards the lane's login
 	correlation int32
 	buf         []byte
 }

@@ -99,7 +99,7 @@ type Manager struct {
 	cfg      Config
 	fetchers *fetcher.Set // used by Apply, Remove, Configure and Close
 	strays   strays
-	pace     pace
+	timings  timings
 	lease    *lease.Lease
 	closed   atomic.Bool
 	// awake is the clock for follower lag. It skips time in which this process was frozen, because

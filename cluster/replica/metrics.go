@@ -21,7 +21,7 @@ type traffic struct {
 // Sent counts the bytes of this partition in a response to a consumer.
 func (p *Partition) Sent(bytes int) {
 	p.traffic.bytesOut.Add(int64(bytes))
-	p.m.pace.sent.Add(int64(bytes))
+	p.m.timings.sent.Add(int64(bytes))
 }
 
 // Traffic counts what clients wrote to and read from a topic since the topic was created or the broker

@@ -276,7 +276,7 @@ func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 		Next: req.Offset, Report: req.SyncReport, Excluded: p.excludes(req.Replica),
 	}, p.log.LogEndOffset(), now)
 	if out.Confirmed {
-		p.m.pace.confirmed(req.Replica, out.Took)
+		p.m.timings.confirmed(req.Replica, out.Took)
 	}
 	due := p.advance()
 	started := p.takeCompletedDeletions()

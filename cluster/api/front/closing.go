@@ -85,7 +85,7 @@ func (f *connHandler) closed(c *netio.Conn, k *conn, err error) {
 	if k.refused != nil {
 		err = k.refused // even if the client disconnects without acknowledging the failure
 	}
-	if err == nil || errors.Is(err, netio.ErrServerClosed) || errors.Is(err, netio.ErrDrained) {
+	if err == nil || errors.Is(err, netio.ErrServerClosed) || errors.Is(err, netio.ErrShutDown) {
 		return
 	}
 	reason := reasonOf(err)

@@ -38,7 +38,7 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Front owns a node's sockets. Call New, Listen, Serve, Start, Drain and Close in this order. All
+// Front owns a node's sockets. Call New, Listen, Serve, Start, Shutdown and Close in this order. All
 // other methods may be called from any goroutine.
 type Front struct {
 	cfg       Config
@@ -141,12 +141,12 @@ func (f *Front) Configure(n *configs.Network) {
 // ClientConnections returns the connection quotas of the client listeners.
 func (f *Front) ClientConnections() *quota.Connections { return f.admission.clients }
 
-// Drain stops accepting connections, and returns when all received requests are complete or ctx ends.
+// Shutdown stops accepting connections, and returns when all received requests are complete or ctx ends.
 // Waiting requests are completed early with the available data.
-func (f *Front) Drain(ctx context.Context) error {
+func (f *Front) Shutdown(ctx context.Context) error {
 	f.handler.broker.Stopping.Store(true)
 	f.handler.completeNow()
-	err := f.server.Drain(ctx)
+	err := f.server.Shutdown(ctx)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return nil // Close ends the remaining requests
 	}

@@ -97,7 +97,7 @@ func (d *delayedProduce) addPartitionsToTxn(then func()) {
 		}
 		then()
 	default:
-		d.b.TxnLink.AddPartitions(a, d.req.Version < produceAddsPartitions, record)
+		d.b.TxnRouter.AddPartitions(a, d.req.Version < produceAddsPartitions, record)
 	}
 }
 

@@ -13,7 +13,7 @@ func handle15DescribeGroups(b *Broker, r *Request) {
 	if !r.Decode(req) {
 		return
 	}
-	r.Client.groups.noteDescribe()
+	r.Client.groups.described()
 	r.Async()
 	b.Groups.DescribeGroups(req, func(resp *kmsg.DescribeGroupsResponse) { r.Reply(resp) })
 }

@@ -12,7 +12,7 @@ func handle69ConsumerGroupDescribe(b *Broker, r *Request) {
 	if !r.Decode(req) {
 		return
 	}
-	r.Client.groups.noteDescribe()
+	r.Client.groups.described()
 	r.Async()
 	b.Groups.ConsumerGroupDescribe(req, func(resp *kmsg.ConsumerGroupDescribeResponse) { r.Reply(resp) })
 }

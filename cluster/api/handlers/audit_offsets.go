@@ -34,7 +34,7 @@ const (
 
 var groupSeed = maphash.MakeSeed()
 
-func (u *groupUse) noteDescribe() {
+func (u *groupUse) described() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.describes, u.rewinds = true, nil

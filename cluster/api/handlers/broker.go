@@ -18,7 +18,7 @@ import (
 	"kserver/cluster/coordinator/share"
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
-	"kserver/cluster/coordinator/txnlink"
+	"kserver/cluster/coordinator/txnrouter"
 	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
@@ -84,8 +84,8 @@ type DataPlane struct {
 	Sessions *session.Cache
 	// Shares manages the share partitions that this broker leads.
 	Shares *share.Manager
-	// TxnLink adds partitions that this broker leads to transactions, and writes their markers.
-	TxnLink *txnlink.Link
+	// TxnRouter adds partitions that this broker leads to transactions, and writes their markers.
+	TxnRouter *txnrouter.Router
 	// RemoteSize returns the size of the remote records of a tiered partition that this broker leads, if
 	// it is known. It may be nil.
 	RemoteSize func(engine.TopicPartition) (bytes int64, ok bool)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/control/balance"
+	"kserver/cluster/control/balancer/planner"
 	"kserver/cluster/metadata"
 )
 
@@ -45,7 +45,7 @@ type situation struct {
 	// enabled is true if the balancer may move replicas for any reason. once is true if it is enabled until
 	// the cluster is balanced. Otherwise it only empties draining brokers.
 	enabled, once bool
-	brokers       []balance.Broker // by id, without disks
+	brokers       []planner.Broker // by id, without disks
 	down          []int32
 	// dirs counts the online log directories of each of brokers, so that the failure of one outdates the plan.
 	dirs []int
@@ -60,10 +60,10 @@ type situation struct {
 func (s *situation) equal(other *situation) bool { return reflect.DeepEqual(s, other) }
 
 // stateOf returns the state of a broker for the planner.
-func (s *situation) stateOf(id int32) balance.State {
-	at, found := slices.BinarySearchFunc(s.brokers, id, func(b balance.Broker, id int32) int { return int(b.ID) - int(id) })
+func (s *situation) stateOf(id int32) planner.State {
+	at, found := slices.BinarySearchFunc(s.brokers, id, func(b planner.Broker, id int32) int { return int(b.ID) - int(id) })
 	if !found {
-		return balance.Closed
+		return planner.Closed
 	}
 	return s.brokers[at].State
 }
@@ -71,7 +71,7 @@ func (s *situation) stateOf(id int32) balance.State {
 // lost reports whether a broker is down and is not waited for.
 func (s *situation) lost(id int32) bool {
 	state := s.stateOf(id)
-	return state == balance.Gone && s.enabled || state == balance.Draining && slices.Contains(s.down, id)
+	return state == planner.Gone && s.enabled || state == planner.Draining && slices.Contains(s.down, id)
 }
 
 // lostReplica reports whether a broker's replica of a partition is offline and is not waited for.
@@ -80,8 +80,8 @@ func (s *situation) lostReplica(image *metadata.MetadataImage, p *metadata.Parti
 }
 
 // urgent reports whether a move starts at once, without waiting for the cluster to be calm.
-func (s *situation) urgent(reason balance.Reason) bool {
-	return reason == balance.BrokerDraining || s.enabled && evacuates(reason)
+func (s *situation) urgent(reason planner.Reason) bool {
+	return reason == planner.BrokerDraining || s.enabled && evacuates(reason)
 }
 
 // observeBrokers updates Balancer.brokers, Balancer.situation and Balancer.pause. Its cost depends only
@@ -99,7 +99,7 @@ func (b *Balancer) observeBrokers() {
 		return cmp.Or(cmp.Compare(a.broker, b.broker), bytes.Compare(a.id[:], b.id[:]))
 	})
 	for _, id := range ids {
-		p, broker := b.brokers[id], balance.Broker{ID: id, Rack: rackOf(image, id)}
+		p, broker := b.brokers[id], planner.Broker{ID: id, Rack: rackOf(image, id)}
 		if affected[id] {
 			p.since = now // the brokers get the full delay after the outage, too
 		}
@@ -117,12 +117,12 @@ func (b *Balancer) observeBrokers() {
 		registration, _ := image.Broker(id)
 		switch {
 		case p.state == metadata.NodeDraining:
-			broker.State = balance.Draining
+			broker.State = planner.Draining
 		case p.state != metadata.NodeInService:
 		case p.gone && s.settings.HealDelay >= 0:
-			broker.State = balance.Gone
+			broker.State = planner.Gone
 		case p.up && b.cfg.TakesReplicas(registration):
-			broker.State = balance.Active
+			broker.State = planner.Active
 			s.sized = s.sized && (b.cfg.Evidence.Usage()[id] != nil || len(ids) == 1)
 		}
 		if s.brokers, s.dirs = append(s.brokers, broker), append(s.dirs, p.dirs); !p.up {
@@ -228,7 +228,7 @@ func (b *Balancer) pauseReason(outage string) string {
 	for _, broker := range b.situation.brokers {
 		id, p := broker.ID, b.brokers[broker.ID]
 		switch age := now.Sub(p.since); {
-		case broker.State == balance.Gone || broker.State == balance.Draining:
+		case broker.State == planner.Gone || broker.State == planner.Draining:
 		case slices.Contains(b.situation.unmeasured, id):
 			return fmt.Sprintf("Broker %d has not reported the sizes of its replicas yet.", id)
 		case !b.holdsReplicas(id):

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"kserver/cluster/control/balance"
+	"kserver/cluster/control/balancer/planner"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 )
@@ -108,14 +108,14 @@ func (b *Balancer) failedTarget(image *metadata.MetadataImage, partition metadat
 		broker, dirs, at := b.brokers[id], dirsOf(b.cfg.Evidence.Usage()[id]), slices.Index(p.Replicas, id)
 		dir := dirIndex(image, partition, p, at, dirs)
 		switch state := b.situation.stateOf(id); {
-		case state == balance.Draining:
+		case state == planner.Draining:
 			return fmt.Sprintf("broker %d is draining", id)
-		case broker == nil || state == balance.Gone || !broker.up && b.cfg.Now().Sub(broker.since) >= settings.Delay:
+		case broker == nil || state == planner.Gone || !broker.up && b.cfg.Now().Sub(broker.since) >= settings.Delay:
 			return fmt.Sprintf("broker %d is down", id)
 		case !broker.up:
 		case !elect.Eligible(image, p, at):
 			return fmt.Sprintf("the log directory on broker %d is offline", id)
-		case dir != balance.UnknownDir && diskAbove(dirs[dir], settings.MaxDiskPercent+diskMargin):
+		case dir != planner.UnknownDir && diskAbove(dirs[dir], settings.MaxDiskPercent+diskMargin):
 			b.closed[dirID{id, dirs[dir].ID}] = b.cfg.Now().Add(progressTimeout)
 			return fmt.Sprintf("the disk of broker %d is too full", id)
 		}

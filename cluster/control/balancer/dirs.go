@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"kserver/cluster/control/balance"
+	"kserver/cluster/control/balancer/planner"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
@@ -25,7 +25,7 @@ func dirsOf(u *metadata.Usage) []metadata.DirUsage {
 }
 
 // dirIndex returns the position in dirs of the directory that holds p.Replicas[at] or has been chosen for it,
-// or balance.UnknownDir.
+// or planner.UnknownDir.
 func dirIndex(image *metadata.MetadataImage, id metadata.PartitionID, p *metadata.Partition, at int, dirs []metadata.DirUsage) int {
 	dir := metadata.DirectoryUnassigned
 	if p.Directories != nil {
@@ -60,14 +60,14 @@ func rebuildingOf(image *metadata.MetadataImage, id metadata.PartitionID, p *met
 }
 
 // describeDirs converts the directories of a broker to the planner's type.
-func (s *survey) describeDirs(broker int32) (dirs []balance.Dir) {
+func (s *survey) describeDirs(broker int32) (dirs []planner.Dir) {
 	b, registered := s.image.Broker(broker)
 	for _, d := range dirsOf(s.usage[broker]) {
 		failed := registered && !slices.Contains(b.LogDirs, d.ID) // since the report
 		if d.ID.IsZero() {                                        // an earlier release cannot create a replica again in another directory
 			failed = slices.Contains(s.disksLost, broker)
 		}
-		dirs = append(dirs, balance.Dir{
+		dirs = append(dirs, planner.Dir{
 			Capacity: d.Capacity(), Used: d.Capacity() - d.Free, Leaving: d.Deleted,
 			Closed: d.Cordoned || failed || slices.Contains(s.closed, dirID{broker, d.ID}),
 		})
@@ -77,14 +77,14 @@ func (s *survey) describeDirs(broker int32) (dirs []balance.Dir) {
 
 // locate sets in.Dirs, and adds to the directories what the partition's replicas will add or free without
 // another move. dirs holds the directories by broker.
-func (s *survey) locate(in *balance.Partition, id metadata.PartitionID, p *metadata.Partition, dirs map[int32][]balance.Dir) {
+func (s *survey) locate(in *planner.Partition, id metadata.PartitionID, p *metadata.Partition, dirs map[int32][]planner.Dir) {
 	in.Dirs = make([]int, 0, len(in.Replicas))
 	for at, broker := range p.Replicas {
 		index, stays := dirIndex(s.image, id, p, at, dirsOf(s.usage[broker])), !slices.Contains(p.Removing, broker)
 		if stays {
 			in.Dirs = append(in.Dirs, index)
 		}
-		if index == balance.UnknownDir || dirs[broker] == nil { // a broker may have joined since the last tick
+		if index == planner.UnknownDir || dirs[broker] == nil { // a broker may have joined since the last tick
 			continue
 		}
 		d, size := &dirs[broker][index], s.usage[broker].Size(id)

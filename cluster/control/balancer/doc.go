@@ -1,4 +1,4 @@
-// Package balancer carries out the plans of package balance as ordinary reassignments. Once per tick it:
+// Package balancer carries out the plans of package planner as ordinary reassignments. Once per tick it:
 //
 //  1. notes which brokers are up, down or gone (brokers.go);
 //  2. cancels the moves that cannot complete (cancel.go);

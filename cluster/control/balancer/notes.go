@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"kserver/cluster/control/balance"
+	"kserver/cluster/control/balancer/planner"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 )
@@ -137,18 +137,18 @@ func (p *Pinning) Records() (records []metadata.Record) {
 }
 
 // pinOf returns the reasons for which a partition may move.
-func (s *situation) pinOf(t *metadata.Topic, n metadata.Notes, index int32) balance.Pin {
+func (s *situation) pinOf(t *metadata.Topic, n metadata.Notes, index int32) planner.Pin {
 	switch {
 	case s.excludes(t.Name):
-		return balance.Excluded
+		return planner.Excluded
 	case t.Partitions[index].Reassigning():
-		return balance.Pinned
+		return planner.Pinned
 	case !pins(n.Values[notePinned]).has(index):
-		return balance.Free
+		return planner.Free
 	case pins(n.Values[noteDisplaced]).has(index):
-		return balance.Displaced
+		return planner.Displaced
 	}
-	return balance.Pinned
+	return planner.Pinned
 }
 
 // TakeOverMoves is called with the changes of an operator's reassignments. It returns the records that

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"kserver/cluster/control/balance"
+	"kserver/cluster/control/balancer/planner"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
@@ -65,7 +65,7 @@ type plan struct {
 type move struct {
 	metadata.PartitionID
 	from, to []int32
-	reason   balance.Reason
+	reason   planner.Reason
 	// added lists the brokers to which the move copies the partition. dirs holds the log directories of those
 	// that must be told.
 	added []int32
@@ -73,18 +73,18 @@ type move struct {
 }
 
 // evacuates reports whether a move leaves a broker that is gone or draining, or a disk that has failed or is full.
-func evacuates(r balance.Reason) bool {
-	return r == balance.BrokerGone || r == balance.BrokerDraining || r == balance.DiskLost || r == balance.OutOfSpace
+func evacuates(r planner.Reason) bool {
+	return r == planner.BrokerGone || r == planner.BrokerDraining || r == planner.DiskLost || r == planner.OutOfSpace
 }
 
 // inPlace reports whether the move creates a replica again in another log directory of its broker.
-func (m *move) inPlace() bool { return m.reason == balance.DiskLost && slices.Equal(m.from, m.to) }
+func (m *move) inPlace() bool { return m.reason == planner.DiskLost && slices.Equal(m.from, m.to) }
 
-func (s *survey) newMove(id metadata.PartitionID, planned *balance.Move) move {
+func (s *survey) newMove(id metadata.PartitionID, planned *planner.Move) move {
 	m := move{PartitionID: id, from: planned.From, to: planned.To, reason: planned.Reason, dirs: map[int32]metadata.UUID{}}
 	for _, c := range planned.Copies {
 		m.added = append(m.added, c.Broker)
-		if dirs := dirsOf(s.usage[c.Broker]); c.Dir != balance.UnknownDir && (len(dirs) > 1 || m.inPlace()) {
+		if dirs := dirsOf(s.usage[c.Broker]); c.Dir != planner.UnknownDir && (len(dirs) > 1 || m.inPlace()) {
 			m.dirs[c.Broker] = dirs[c.Dir].ID
 		}
 	}
@@ -126,7 +126,7 @@ func (s *survey) plan() *plan {
 
 // describe converts the image to the planner's types, and notes in p what else it finds. ids is parallel
 // to the partitions.
-func (s *survey) describe(p *plan) (cluster balance.Cluster, ids []metadata.PartitionID) {
+func (s *survey) describe(p *plan) (cluster planner.Cluster, ids []metadata.PartitionID) {
 	own := moveNotesOf(s.image)
 	var before peaks
 	if s.previous != nil {
@@ -134,7 +134,7 @@ func (s *survey) describe(p *plan) (cluster balance.Cluster, ids []metadata.Part
 	}
 	p.peaks = before.next(s.now)
 	cluster.Brokers = slices.Clone(s.brokers)
-	dirs := map[int32][]balance.Dir{}
+	dirs := map[int32][]planner.Dir{}
 	for i, b := range cluster.Brokers {
 		dirs[b.ID] = s.describeDirs(b.ID)
 		cluster.Brokers[i].Dirs = dirs[b.ID]
@@ -146,7 +146,7 @@ func (s *survey) describe(p *plan) (cluster balance.Cluster, ids []metadata.Part
 		}
 		for i, part := range t.Partitions {
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}
-			in := balance.Partition{Topic: t.Name, Replicas: part.Replicas, Bytes: SizeOf(s.usage, id, part)}
+			in := planner.Partition{Topic: t.Name, Replicas: part.Replicas, Bytes: SizeOf(s.usage, id, part)}
 			in.Peak, in.Pin = p.peaks.add(id, in.Bytes, &before), s.pinOf(t, notes, id.Index)
 			if part.Reassigning() {
 				in.Replicas, in.Moving = part.Target(), !s.blocked(s.image, part)
@@ -175,7 +175,7 @@ func (s *survey) describe(p *plan) (cluster balance.Cluster, ids []metadata.Part
 }
 
 // describeOutOfSync sets in.OutOfSync, in.MinISR and in.Lost.
-func (s *survey) describeOutOfSync(in *balance.Partition, t *metadata.Topic, p *metadata.Partition) {
+func (s *survey) describeOutOfSync(in *planner.Partition, t *metadata.Topic, p *metadata.Partition) {
 	for _, id := range in.Replicas {
 		if !slices.Contains(p.ISR, id) {
 			in.OutOfSync, in.MinISR = append(in.OutOfSync, id), s.minISR(s.image, t)
@@ -200,26 +200,26 @@ func (p *plan) noteReplicas(image *metadata.MetadataImage, part *metadata.Partit
 }
 
 // solve calls the planner with the right tolerance, and chooses the tolerance of the next plan.
-func (s *survey) solve(cluster balance.Cluster, p *plan) balance.Result {
+func (s *survey) solve(cluster planner.Cluster, p *plan) planner.Result {
 	// While the balancer is off, the moves that empty a draining broker must not also replace one that is gone,
 	// or a failed disk.
-	if !s.enabled && slices.ContainsFunc(s.brokers, func(b balance.Broker) bool { return b.State == balance.Draining && p.holders[b.ID] }) {
+	if !s.enabled && slices.ContainsFunc(s.brokers, func(b planner.Broker) bool { return b.State == planner.Draining && p.holders[b.ID] }) {
 		for i, b := range cluster.Brokers {
-			if b.State == balance.Gone {
-				cluster.Brokers[i].State = balance.Closed
+			if b.State == planner.Gone {
+				cluster.Brokers[i].State = planner.Closed
 			}
 		}
 		for i := range cluster.Partitions {
 			cluster.Partitions[i].Lost = nil
 		}
 	}
-	within := func(t tolerance) (result balance.Result, copies bool) {
-		o := balance.Options{MaxDiskPercent: s.settings.MaxDiskPercent}
+	within := func(t tolerance) (result planner.Result, copies bool) {
+		o := planner.Options{MaxDiskPercent: s.settings.MaxDiskPercent}
 		if s.sized {
 			o.TolerancePercent, o.ToleranceBytes = t.percent, t.bytes
 		}
-		result = balance.Plan(cluster, o)
-		copiesData := func(m balance.Move) bool { return m.Reason != balance.EvenLeaders }
+		result = planner.Plan(cluster, o)
+		copiesData := func(m planner.Move) bool { return m.Reason != planner.EvenLeaders }
 		return result, p.copying || slices.ContainsFunc(result.Moves, copiesData) || slices.ContainsFunc(result.Later, copiesData)
 	}
 	if s.previous == nil || !s.previous.narrow {
@@ -248,13 +248,13 @@ func (s *survey) addStuck(p *plan, id metadata.PartitionID, name operations.Part
 	p.newlyStuck[reason].Add(name)
 }
 
-func stuckReason(s balance.Stuck) string {
+func stuckReason(s planner.Stuck) string {
 	switch s.Reason {
-	case balance.BrokerGone:
+	case planner.BrokerGone:
 		return fmt.Sprintf("broker %d is gone, but %s", s.Broker, s.Obstacle)
-	case balance.DiskLost:
+	case planner.DiskLost:
 		return fmt.Sprintf("a disk of broker %d has failed, but %s", s.Broker, s.Obstacle)
-	case balance.BrokerDraining:
+	case planner.BrokerDraining:
 		return fmt.Sprintf("broker %d is draining, but %s", s.Broker, s.Obstacle)
 	}
 	return fmt.Sprintf("the replica on broker %d should move to another rack, but %s", s.Broker, s.Obstacle)

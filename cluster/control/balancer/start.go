@@ -3,7 +3,7 @@ package balancer
 import (
 	"slices"
 
-	"kserver/cluster/control/balance"
+	"kserver/cluster/control/balancer/planner"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
@@ -39,7 +39,7 @@ func (b *Balancer) startMoves(changes *elect.Plan) (records []metadata.Record) {
 		}
 		for _, m := range group {
 			t, part := image.Partition(m.PartitionID)
-			if started++; m.reason == balance.EvenLeaders {
+			if started++; m.reason == planner.EvenLeaders {
 				reordered++
 			} else {
 				b.cfg.Logger.Info("moving a partition", "topic", t.Name, "partition", m.Index, "from", m.from, "to", m.to, "reason", m.reason)
@@ -88,7 +88,7 @@ func countCopies(copies map[int32]int, leader int32, targets []int32) {
 
 // mustWait reports whether a move is postponed, or one of its brokers has too many copies in progress.
 func (b *Balancer) mustWait(image *metadata.MetadataImage, m *move, copies map[int32]int) bool {
-	if m.reason == balance.EvenLeaders {
+	if m.reason == planner.EvenLeaders {
 		return false
 	}
 	busy := func(id int32) bool { return copies[id] >= b.situation.settings.MaxMoves }
@@ -112,5 +112,5 @@ func (b *Balancer) outdated(image *metadata.MetadataImage, m *move) bool {
 		return !b.situation.blocked(image, p) && p.Reassigning()
 	}
 	pin := b.situation.pinOf(t, image.TopicNotes(t), m.Index)
-	return len(p.ISR) < len(p.Replicas) || pin != balance.Free && (pin != balance.Displaced || m.reason != balance.SpreadRacks)
+	return len(p.ISR) < len(p.Replicas) || pin != planner.Free && (pin != planner.Displaced || m.reason != planner.SpreadRacks)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"kserver/cluster/control/balance"
+	"kserver/cluster/control/balancer/planner"
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
 	"kserver/protocol/operations"
@@ -50,7 +50,7 @@ func (b *Balancer) status() (s operations.Balancer) {
 
 // summarize summarizes a status. unplanned is true while the first plan for these brokers is missing.
 func (b *Balancer) summarize(s *operations.Balancer, unplanned bool) (state operations.BalancerState, reason string) {
-	urgent := s.Plan.Total > 0 && b.situation.urgent(balance.Reason(s.Plan.Items[0].Reason))
+	urgent := s.Plan.Total > 0 && b.situation.urgent(planner.Reason(s.Plan.Items[0].Reason))
 	switch {
 	case s.Copying > 0 || b.plan != nil && b.plan.copying || urgent && len(b.postponed) == 0:
 		return operations.BalancerMoving, ""
@@ -74,7 +74,7 @@ func (b *Balancer) summarize(s *operations.Balancer, unplanned bool) (state oper
 	}
 	for _, broker := range b.situation.brokers {
 		dirs := dirsOf(b.cfg.Evidence.Usage()[broker.ID])
-		if broker.State == balance.Active && dirs != nil && !slices.ContainsFunc(dirs, func(d metadata.DirUsage) bool {
+		if broker.State == planner.Active && dirs != nil && !slices.ContainsFunc(dirs, func(d metadata.DirUsage) bool {
 			return !d.Cordoned && !diskAbove(d, b.situation.settings.MaxDiskPercent) && b.closed[dirID{broker.ID, d.ID}].IsZero()
 		}) {
 			return operations.BalancerBalanced, fmt.Sprintf("Broker %d gets no replicas, because its disks are too full.", broker.ID)

@@ -760,7 +760,7 @@ func TestPartitionsAddedDuringMove(t *testing.T) {
 	}
 }
 
-// TestRetentionMovesNothing: each partition grows by a segment and then loses one, at its own pace.
+// TestRetentionMovesNothing: each partition grows by a segment and then loses one, at its own timings.
 func TestRetentionMovesNothing(t *testing.T) {
 	const segment = 1024 * mib
 	s := newStage(t, 5)

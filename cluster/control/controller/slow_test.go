@@ -12,17 +12,17 @@ import (
 func TestSlowReplicas(t *testing.T) {
 	c := newDamageCase(t, 1, 2, 3, 4)
 	c.topic("pair", 2, 3)
-	beat := func(id int32, pace metadata.Pace, slow ...metadata.SlowPart) metadata.SlowSet {
-		return metadata.DecodeSlowSet(&c.beatWith(id, metadata.BrokerReport{Pace: &pace, Slow: slow}).UnknownTags)
+	beat := func(id int32, timings metadata.Timings, slow ...metadata.SlowPart) metadata.SlowSet {
+		return metadata.DecodeSlowSet(&c.beatWith(id, metadata.BrokerReport{Timings: &timings, Slow: slow}).UnknownTags)
 	}
-	beat(3, metadata.Pace{}, metadata.SlowPart{Broker: 2, Dir: metadata.UUID{99}})
+	beat(3, metadata.Timings{}, metadata.SlowPart{Broker: 2, Dir: metadata.UUID{99}})
 	c.expect("t", "2 0 [2 3 4]")
-	if slow := beat(3, metadata.Pace{}, metadata.SlowPart{Broker: 2, Dir: metadata.UUID{2}}); len(slow) != 2 {
+	if slow := beat(3, metadata.Timings{}, metadata.SlowPart{Broker: 2, Dir: metadata.UUID{2}}); len(slow) != 2 {
 		t.Errorf("the response names %v", slow)
 	}
 	c.expect("t", "3 1 [3 4]")
 	c.expect("pair", "3 1 [2 3]")
-	beat(2, metadata.Pace{})
+	beat(2, metadata.Timings{})
 	if problems := c.described().Health.Problems; !slices.Contains(problems, "broker 2 has a slow disk") {
 		t.Errorf("the problems are %q", problems)
 	}
@@ -36,7 +36,7 @@ func TestSlowReplicas(t *testing.T) {
 	propose(protocol.None, 3, 2)
 	propose(protocol.None, 3, 2, 4)
 	c.expect("t", "3 1 [3 4]")
-	if slow := beat(2, metadata.Pace{Exempt: true}); len(slow) > 0 {
+	if slow := beat(2, metadata.Timings{Exempt: true}); len(slow) > 0 {
 		t.Errorf("switched off, the response names %v", slow)
 	}
 	propose(protocol.None, 3, 4, 2)

@@ -144,7 +144,7 @@ func (c *Controller) nextTick() {
 		return
 	}
 	c.tick.Reset(tickInterval, func() {
-		c.planAgain(c.evidence.ReviewPaces(c.draft))
+		c.planAgain(c.evidence.ReviewTimings(c.draft))
 		c.resumeParked() // the broker that they wait for may be gone
 		c.returnLeaders()
 		c.nextTick()

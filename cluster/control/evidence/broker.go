@@ -19,7 +19,7 @@ type Broker struct {
 	// replaced is the incarnation that a newer registration displaced.
 	replaced  metadata.UUID
 	dirs      Dirs
-	pace      paceMeter
+	timings   timingMeter
 	logins    operations.Logins
 	session   session
 	departure departure

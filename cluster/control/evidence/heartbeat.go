@@ -35,11 +35,11 @@ func (t *Tracker) Heartbeat(image *metadata.MetadataImage, b *metadata.Broker, r
 
 	dirs := t.takeDirs(b.ID, Dirs{Offline: len(req.OfflineLogDirs), Full: report.Full, Stalled: report.Stalled})
 	contacts := t.takeContacts(image, b, report.Contacts)
-	pace := t.takePace(image, b, report)
+	timings := t.takeTimings(image, b, report)
 	drains := t.takeDrains(image, b.ID, report.Drained, parked)
 	ends := t.takeLogEnds(image, b, report.LogEnds, parked)
 	return News{
-		Drawbacks: !b.Fenced && (dirs || logins) || contacts || pace,
+		Drawbacks: !b.Fenced && (dirs || logins) || contacts || timings,
 		Answers:   drains || ends || awaited,
 		Refusals:  len(state.session.refusing) > 0,
 		Damage:    t.takeDamage(image, b, report),

@@ -19,36 +19,36 @@ const (
 	minReadingPeriod, maxReadingAge = 750 * time.Millisecond, 10 * time.Second
 )
 
-// paceMeter turns the counters in a broker's heartbeats into readings. Its maps are nil before the first report.
-type paceMeter struct {
-	brokerPace
+// timingMeter turns the counters in a broker's heartbeats into readings. Its maps are nil before the first report.
+type timingMeter struct {
+	brokerTimings
 	// base is the report with which the current period began at since.
-	base  *metadata.Pace
+	base  *metadata.Timings
 	since time.Time
 	// verdicts is by log directory. The link has the zero id.
 	verdicts map[metadata.UUID]verdict
 }
 
-// takePace takes the measurements from a heartbeat, and reports whether Slow has changed.
-func (t *Tracker) takePace(image *metadata.MetadataImage, b *metadata.Broker, report *metadata.BrokerReport) bool {
+// takeTimings takes the measurements from a heartbeat, and reports whether Slow has changed.
+func (t *Tracker) takeTimings(image *metadata.MetadataImage, b *metadata.Broker, report *metadata.BrokerReport) bool {
 	now := t.cfg.Now()
 	if !t.checked { // this controller is new: the probations begin again
 		for _, part := range report.Slow {
 			if _, ok := image.Broker(part.Broker); ok {
-				t.of(part.Broker).pace.init().verdicts[part.Dir] = verdict{slow: true, last: now, probation: t.cfg.Probation}
+				t.of(part.Broker).timings.init().verdicts[part.Dir] = verdict{slow: true, last: now, probation: t.cfg.Probation}
 			}
 		}
 	}
-	m := &t.of(b.ID).pace
-	if report.Pace == nil || report.Stalled.Any() || len(image.Brokers()) == 1 { // a stall has its own backoff
-		*m = paceMeter{}
-	} else if m.init().add(report.Pace, now); report.Pace.Exempt {
+	m := &t.of(b.ID).timings
+	if report.Timings == nil || report.Stalled.Any() || len(image.Brokers()) == 1 { // a stall has its own backoff
+		*m = timingMeter{}
+	} else if m.init().add(report.Timings, now); report.Timings.Exempt {
 		clear(m.verdicts)
 	}
 	return (len(report.Slow) > 0 || t.slow.Has(b.ID)) && t.applyVerdicts(image)
 }
 
-func (m *paceMeter) init() *paceMeter {
+func (m *timingMeter) init() *timingMeter {
 	if m.verdicts == nil {
 		m.disks, m.followers, m.verdicts = map[metadata.UUID]reading{}, map[int32]reading{}, map[metadata.UUID]verdict{}
 	}
@@ -56,7 +56,7 @@ func (m *paceMeter) init() *paceMeter {
 }
 
 // add ends the current period with a report, if the period is long enough.
-func (m *paceMeter) add(p *metadata.Pace, now time.Time) {
+func (m *timingMeter) add(p *metadata.Timings, now time.Time) {
 	period := now.Sub(m.since)
 	if m.base == nil || p.Bytes < m.base.Bytes { // the broker has restarted
 		m.base, m.since = p, now
@@ -94,19 +94,19 @@ func putReading[K comparable](readings map[K]reading, key K, from, to metadata.W
 	}
 }
 
-// ReviewPaces updates the verdict on each disk and link. It runs at every tick.
-func (t *Tracker) ReviewPaces(image *metadata.MetadataImage) News {
-	now, all := t.cfg.Now(), paces{}
+// ReviewTimings updates the verdict on each disk and link. It runs at every tick.
+func (t *Tracker) ReviewTimings(image *metadata.MetadataImage) News {
+	now, all := t.cfg.Now(), timingsByBroker{}
 	for _, b := range image.Brokers() {
-		m := &t.of(b.ID).pace
+		m := &t.of(b.ID).timings
 		maps.DeleteFunc(m.disks, func(_ metadata.UUID, r reading) bool { return now.Sub(r.at) > maxReadingAge })
 		maps.DeleteFunc(m.followers, func(_ int32, r reading) bool { return now.Sub(r.at) > maxReadingAge })
 		if m.base != nil && !b.Fenced {
-			all[b.ID] = &m.brokerPace
+			all[b.ID] = &m.brokerTimings
 		}
 	}
 	for _, b := range image.Brokers() {
-		m := &t.of(b.ID).pace
+		m := &t.of(b.ID).timings
 		if m.base != nil && !m.base.Exempt {
 			for _, dir := range append(slices.Collect(maps.Keys(m.disks)), metadata.UUID{}) {
 				if _, known := m.verdicts[dir]; !known {
@@ -127,7 +127,7 @@ func (t *Tracker) applyVerdicts(image *metadata.MetadataImage) bool {
 	var slow metadata.SlowSet
 	before := t.slow
 	for _, b := range image.Brokers() {
-		m := &t.Broker(b.ID).pace
+		m := &t.Broker(b.ID).timings
 		for dir, v := range m.verdicts {
 			if v.slow {
 				slow = append(slow, metadata.SlowPart{Broker: b.ID, Dir: dir})

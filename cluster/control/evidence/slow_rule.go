@@ -28,8 +28,8 @@ type reading struct {
 	at    time.Time
 }
 
-// brokerPace holds the recent readings of a broker. An idle disk or link has none.
-type brokerPace struct {
+// brokerTimings holds the recent readings of a broker. An idle disk or link has none.
+type brokerTimings struct {
 	disks     map[metadata.UUID]reading // commits, by log directory
 	followers map[int32]reading         // how long each follower took to confirm this broker's records
 	// load is the broker's recent traffic in bytes per second, and usual is its traffic when its disks were last fast.
@@ -38,19 +38,19 @@ type brokerPace struct {
 }
 
 // slowestDisk returns the highest delay of the broker's disks, or 0.
-func (b *brokerPace) slowestDisk() (d time.Duration) {
+func (b *brokerTimings) slowestDisk() (d time.Duration) {
 	for _, r := range b.disks {
 		d = max(d, r.delay)
 	}
 	return d
 }
 
-// paces holds the brokers that report their pace, by id.
-type paces map[int32]*brokerPace
+// timingsByBroker holds the brokers that report their timings, by id.
+type timingsByBroker map[int32]*brokerTimings
 
 // compare returns when a part was last measured, or zero, and whether it was far slower than its peers then. With
 // wasSlow, load is no excuse, because a replica that catches up makes its own load.
-func (all paces) compare(part metadata.SlowPart, wasSlow bool) (at time.Time, slow bool) {
+func (all timingsByBroker) compare(part metadata.SlowPart, wasSlow bool) (at time.Time, slow bool) {
 	b := all[part.Broker]
 	if b == nil {
 		return at, false
@@ -64,7 +64,7 @@ func (all paces) compare(part metadata.SlowPart, wasSlow bool) (at time.Time, sl
 }
 
 // compareDisk compares a disk with the slowest disk of each other broker.
-func (all paces) compareDisk(part metadata.SlowPart) (at time.Time, slow bool) {
+func (all timingsByBroker) compareDisk(part metadata.SlowPart) (at time.Time, slow bool) {
 	own := all[part.Broker].disks[part.Dir]
 	if !exceeds(own.delay, 0) {
 		return own.at, false
@@ -80,7 +80,7 @@ func (all paces) compareDisk(part metadata.SlowPart) (at time.Time, slow bool) {
 
 // compareLink finds a link slow if all leaders wait for the broker far longer than its disks explain, and one of them
 // waits far less for its other followers. A leader that is slow itself waits for all followers alike.
-func (all paces) compareLink(broker int32) (at time.Time, slow bool) {
+func (all timingsByBroker) compareLink(broker int32) (at time.Time, slow bool) {
 	disk, cleared := all[broker].slowestDisk(), false
 	for _, leader := range all {
 		own, ok := leader.followers[broker]
@@ -114,7 +114,7 @@ func exceedsMost(own time.Duration, others []time.Duration) bool {
 }
 
 // busy reports whether its load may explain a broker's delays: it carries more than it used to, or than any other broker.
-func (all paces) busy(broker int32) bool {
+func (all timingsByBroker) busy(broker int32) bool {
 	b, others := all[broker], 0.0
 	for id, other := range all {
 		if id != broker {

@@ -10,12 +10,12 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// pacesOf builds the readings of brokers 0, 1 and so on. disks and links[leader][follower] are in ms, and 0 is no
+// timingsOf builds the readings of brokers 0, 1 and so on. disks and links[leader][follower] are in ms, and 0 is no
 // reading. loads has the load and the usual load in MiB/s.
-func pacesOf(disks [][]int, links [][]int, loads [][2]float64) paces {
-	all, at := paces{}, time.Unix(1, 0)
+func timingsOf(disks [][]int, links [][]int, loads [][2]float64) timingsByBroker {
+	all, at := timingsByBroker{}, time.Unix(1, 0)
 	for id := range disks {
-		b := &new(paceMeter).init().brokerPace
+		b := &new(timingMeter).init().brokerTimings
 		for i, ms := range disks[id] {
 			b.disks[metadata.UUID{byte(i + 1)}] = reading{time.Duration(ms) * time.Millisecond, at}
 		}
@@ -32,7 +32,7 @@ func pacesOf(disks [][]int, links [][]int, loads [][2]float64) paces {
 	return all
 }
 
-func slowParts(all paces, wasSlow bool) (slow metadata.SlowSet) {
+func slowParts(all timingsByBroker, wasSlow bool) (slow metadata.SlowSet) {
 	for id := range int32(len(all)) {
 		for dir := range byte(len(all[id].disks) + 1) {
 			part := metadata.SlowPart{Broker: id, Dir: metadata.UUID{dir}}
@@ -75,7 +75,7 @@ func TestWhatIsFarSlower(t *testing.T) {
 		"slow only from one leader":  {disks: fast, links: ms{{0, 100, 3}, {100, 0, 3}, {3, 3, 0}}},
 		"the only leader is delayed": {disks: fast, links: ms{{0, 100, 100}, {}, {}}},
 	} {
-		if got := slowParts(pacesOf(c.disks, c.links, c.loads), c.wasSlow); !slices.Equal(got, c.want) {
+		if got := slowParts(timingsOf(c.disks, c.links, c.loads), c.wasSlow); !slices.Equal(got, c.want) {
 			t.Errorf("%s: slow are %v, want %v", name, got, c.want)
 		}
 	}
@@ -85,8 +85,8 @@ func TestWhatIsFarSlower(t *testing.T) {
 func TestSlowEarlyInAControllersTerm(t *testing.T) {
 	dir := metadata.UUID{1}
 	for slowFrom := range int64(12) {
-		var meters [3]paceMeter
-		all := paces{}
+		var meters [3]timingMeter
+		all := timingsByBroker{}
 		for id := range meters {
 			var waits metadata.Waits
 			for second := range slowFrom + 3 {
@@ -95,10 +95,10 @@ func TestSlowEarlyInAControllersTerm(t *testing.T) {
 					delay = 100 * time.Millisecond
 				}
 				waits = metadata.Waits{Count: second, Total: waits.Total + delay}
-				pace := &metadata.Pace{Bytes: second * 20 << 20, Dirs: []metadata.DirWaits{{Dir: dir, Waits: waits}}}
-				meters[id].init().add(pace, time.Unix(second, 0))
+				timings := &metadata.Timings{Bytes: second * 20 << 20, Dirs: []metadata.DirWaits{{Dir: dir, Waits: waits}}}
+				meters[id].init().add(timings, time.Unix(second, 0))
 			}
-			all[int32(id)] = &meters[id].brokerPace
+			all[int32(id)] = &meters[id].brokerTimings
 		}
 		if _, slow := all.compare(metadata.SlowPart{Dir: dir}, false); !slow {
 			t.Errorf("a disk that is slow from second %d on is not found", slowFrom)
@@ -113,7 +113,7 @@ func TestAtMostHalfOfTheDisksAreSlow(t *testing.T) {
 		for i := range disks {
 			disks[i] = []int{1 << r.IntN(12)}
 		}
-		if slow := slowParts(pacesOf(disks, nil, nil), r.IntN(2) == 0); 2*len(slow) > len(disks) {
+		if slow := slowParts(timingsOf(disks, nil, nil), r.IntN(2) == 0); 2*len(slow) > len(disks) {
 			t.Fatalf("of %v, slow are %v", disks, slow)
 		}
 	}

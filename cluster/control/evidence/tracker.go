@@ -68,7 +68,7 @@ func (t *Tracker) Clone() *Tracker {
 	for _, b := range c.brokers {
 		b.departure.epochs = maps.Clone(b.departure.epochs)
 		b.session.handovers = cloneValues(b.session.handovers)
-		b.pace.disks, b.pace.followers, b.pace.verdicts = maps.Clone(b.pace.disks), maps.Clone(b.pace.followers), maps.Clone(b.pace.verdicts)
+		b.timings.disks, b.timings.followers, b.timings.verdicts = maps.Clone(b.timings.disks), maps.Clone(b.timings.followers), maps.Clone(b.timings.verdicts)
 	}
 	for _, q := range c.inquiries {
 		q.ends = maps.Clone(q.ends)

@@ -6,5 +6,5 @@
 //	Shares      group.ShareStates       share group state, and what the share coordinator needs
 //
 // The types keep no state. Their fields are set once, before use, and any goroutine may call their
-// methods. Package txnlink does the same job for transactions.
+// methods. Package txnrouter does the same job for transactions.
 package backend

@@ -98,12 +98,12 @@ type sessionPartition struct {
 }
 
 // sessionWatch is a session's watcher on one Partition. It stays tied to that Partition, and is
-// replaced if a new topic takes the same name. Session.mu guards link and linked.
+// replaced if a new topic takes the same name. Session.mu guards token and registered.
 type sessionWatch struct {
-	of     *sessionPartition
-	on     *replica.Partition
-	link   int32 // number of times it was added to the partition's watchers; used as the token
-	linked bool  // it is among the watchers, or is about to be added
+	of         *sessionPartition
+	on         *replica.Partition
+	token      int32 // number of times it was added to the partition's watchers
+	registered bool  // it is among the watchers, or is about to be added
 }
 
 func newSession(id int32, usesTopicID bool, reads replica.Isolation, parts []Partition) *Session {
@@ -213,7 +213,7 @@ func forget(left []*sessionWatch) {
 	for _, w := range left {
 		s := w.of.session
 		s.mu.Lock()
-		token := w.link
+		token := w.token
 		s.mu.Unlock()
 		w.on.Forget(s.reads, w, token) // a concurrent add sees that the watch has ended, and removes it again
 	}
@@ -233,12 +233,12 @@ func (p *sessionPartition) watchOf(on *replica.Partition) *sessionWatch {
 func (w *sessionWatch) add(seen uint64, look bool) {
 	s := w.of.session
 	s.mu.Lock()
-	adds := !w.linked
+	adds := !w.registered
 	if adds {
-		w.link++
-		w.linked = true
+		w.token++
+		w.registered = true
 	}
-	token := w.link
+	token := w.token
 	s.mu.Unlock()
 	if adds {
 		w.on.Watch(s.reads, w, token)
@@ -265,8 +265,8 @@ func (w *sessionWatch) Signal(token int32) (done bool) {
 		s.markToRead(p)
 		done = s.waiting == nil || s.count(p, w.on)
 	}
-	if done && token == w.link { // unless the watch was registered again in the meantime
-		w.linked = false
+	if done && token == w.token { // unless the watch was registered again in the meantime
+		w.registered = false
 	}
 	return done
 }

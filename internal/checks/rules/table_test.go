@@ -126,7 +126,7 @@ var allowed = []rule{
 		"cluster/configs", "cluster/coordinator", "cluster/coordinator/group/...", "protocol/...",
 	}},
 	{"cluster/coordinator/txn", []string{"cluster/coordinator", "engine/...", "protocol/..."}},
-	{"cluster/coordinator/txnlink", []string{
+	{"cluster/coordinator/txnrouter", []string{
 		"cluster/coordinator", "cluster/coordinator/txn", "cluster/metadata", "cluster/peer", "cluster/replica", "engine/...",
 		"protocol/...",
 	}},
@@ -163,11 +163,11 @@ var allowed = []rule{
 	{"cluster/control/takeover", []string{
 		"cluster/control/quorum", "cluster/control/snapshots", "cluster/metadata", "cluster/peer", "engine/vfs", "protocol/...",
 	}},
-	{"cluster/control/balance", nil},
+	{"cluster/control/balancer/planner", nil},
 	{"cluster/control/evidence", []string{"cluster/metadata", "protocol/operations"}},
 	{"cluster/control/elect", []string{"cluster/control/evidence", "cluster/metadata", "protocol"}},
 	{"cluster/control/balancer", []string{
-		"cluster/configs", "cluster/control/balance", "cluster/control/elect", "cluster/control/evidence", "cluster/metadata",
+		"cluster/configs", "cluster/control/balancer/planner", "cluster/control/elect", "cluster/control/evidence", "cluster/metadata",
 		"protocol", "protocol/operations",
 	}},
 	{"cluster/control/controller", []string{
@@ -275,7 +275,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/rowsort", "internal/dialect",
+	"internal/retention", "internal/dialect",
 	"internal/serial", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 

@@ -59,15 +59,15 @@ type rawProducer struct {
 	worker int    // index among the lanes, for the meter
 	lanes  int    // of all producers of the topic
 	lane   lane
-	links  []*rawLink
+	links  []*rawConn
 	frames []*rawFrame
 	count  int // records per batch
 	id     int64
 	epoch  int16
 }
 
-// rawLink is one connection.
-type rawLink struct {
+// rawConn is one connection.
+type rawConn struct {
 	conn   *wire.Conn
 	reader *wire.ProduceReader
 	slots  chan struct{} // one token per unanswered request; its capacity is the pipeline
@@ -120,7 +120,7 @@ func newRawProducer(ctx context.Context, o *ProduceOptions, index int, lanes []l
 	return p, nil
 }
 
-func newRawLink(ctx context.Context, o *ProduceOptions, addr string) (*rawLink, error) {
+func newRawLink(ctx context.Context, o *ProduceOptions, addr string) (*rawConn, error) {
 	conn, err := o.Via.Dial(ctx, addr, o.ClientID, dialTimeout)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func newRawLink(ctx context.Context, o *ProduceOptions, addr string) (*rawLink, 
 	if o.InFlight > 0 {
 		inFlight = o.InFlight
 	}
-	return &rawLink{conn: conn, reader: reader, slots: make(chan struct{}, inFlight), flying: make(chan flight, inFlight)}, nil
+	return &rawConn{conn: conn, reader: reader, slots: make(chan struct{}, inFlight), flying: make(chan flight, inFlight)}, nil
 }
 
 // prepare encodes the frames. They are valid on every link, because all links go to the same
@@ -207,7 +207,7 @@ func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 // saturate keeps the pipeline of a link full until the window ends. It reads all available
 // responses, and sends as many new requests in one write. The client shares the machine with the
 // broker, and this way needs few system calls and no second goroutine.
-func (p *rawProducer) saturate(ctx context.Context, l *rawLink) error {
+func (p *rawProducer) saturate(ctx context.Context, l *rawConn) error {
 	defer close(l.flying)
 	for corr := int32(0); ; {
 		for len(l.flying) < cap(l.flying) && ctx.Err() == nil {
@@ -345,7 +345,7 @@ func (p *rawProducer) patch(f *rawFrame, due int64) {
 
 // receive reads a link's responses until the writer has closed flying and no request is
 // outstanding.
-func (p *rawProducer) receive(l *rawLink) error {
+func (p *rawProducer) receive(l *rawConn) error {
 	for f := range l.flying {
 		if err := p.answered(l, f); err != nil {
 			return err
@@ -356,7 +356,7 @@ func (p *rawProducer) receive(l *rawLink) error {
 }
 
 // answered reads the response to f, the oldest in-flight request of a link.
-func (p *rawProducer) answered(l *rawLink, f flight) error {
+func (p *rawProducer) answered(l *rawConn, f flight) error {
 	res, err := l.reader.Next()
 	now := pace.Now()
 	if err == nil && (res.Correlation != f.corr || res.Partition != f.partition) {

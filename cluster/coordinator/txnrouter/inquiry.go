@@ -1,4 +1,4 @@
-package txnlink
+package txnrouter
 
 import (
 	"maps"
@@ -28,9 +28,9 @@ type inquiry struct {
 }
 
 // inquire asks the leaders of __transaction_state about producers. done is called once.
-func (l *Link) inquire(producerIDs []int64, done func(*inquiry)) {
+func (rt *Router) inquire(producerIDs []int64, done func(*inquiry)) {
 	q := &inquiry{searched: make(map[int32]bool), open: make(map[txn.OpenPartition]bool), idle: make(map[int64]bool)}
-	if t, ok := l.Latest().Topic(txn.TopicName); ok {
+	if t, ok := rt.Latest().Topic(txn.TopicName); ok {
 		q.partitions = t.Partitions
 	}
 	leaders := make(map[int32]bool)
@@ -43,7 +43,7 @@ func (l *Link) inquire(producerIDs []int64, done func(*inquiry)) {
 		return
 	}
 	for _, broker := range slices.Sorted(maps.Keys(leaders)) {
-		l.listTransactions(broker, txn.NewInquiry(producerIDs), func(resp *kmsg.ListTransactionsResponse) {
+		rt.listTransactions(broker, txn.NewInquiry(producerIDs), func(resp *kmsg.ListTransactionsResponse) {
 			q.mu.Lock()
 			if resp != nil && resp.ErrorCode == 0 {
 				q.take(broker, resp)
@@ -59,12 +59,12 @@ func (l *Link) inquire(producerIDs []int64, done func(*inquiry)) {
 }
 
 // listTransactions asks one broker. done gets nil if there is no response.
-func (l *Link) listTransactions(broker int32, req *kmsg.ListTransactionsRequest, done func(*kmsg.ListTransactionsResponse)) {
-	if broker == l.NodeID {
-		l.Coordinator.ListTransactions(req, done)
+func (rt *Router) listTransactions(broker int32, req *kmsg.ListTransactionsRequest, done func(*kmsg.ListTransactionsResponse)) {
+	if broker == rt.NodeID {
+		rt.Coordinator.ListTransactions(req, done)
 		return
 	}
-	l.send(broker, addPartitionsClass, req, func(resp kmsg.Response, err error) {
+	rt.send(broker, addPartitionsClass, req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			done(nil)
 			return

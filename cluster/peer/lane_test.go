@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// closedWhenChecked closes a pool at the moment when a link checks whether the pool is closing.
+// closedWhenChecked closes a pool at the moment when a lane checks whether the pool is closing.
 type closedWhenChecked struct {
 	context.Context
 	p *pool

@@ -1,4 +1,4 @@
-package balance
+package planner
 
 // Cluster is the input of Plan. If two choices are equally good, the order of the lists decides.
 type Cluster struct {

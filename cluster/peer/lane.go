@@ -16,10 +16,10 @@ import (
 	"kserver/security/sasl"
 )
 
-// link sends the requests of one class to one node. It starts with the first request, and ends when
+// lane sends the requests of one class to one node. It starts with the first request, and ends when
 // its connection has closed and its queue is empty.
-type link struct {
-	linkKey
+type lane struct {
+	laneKey
 	p      *pool
 	wake   chan struct{}          // signaled after a call is queued
 	writer atomic.Pointer[writer] // of the latest connection
@@ -38,7 +38,7 @@ type link struct {
 }
 
 // run connects and writes until no request is left.
-func (l *link) run() {
+func (l *lane) run() {
 	timeout := clock.Backoff{Min: l.p.cfg.ConnectTimeout, Max: l.p.cfg.ConnectTimeoutMax}
 	backoff := clock.Backoff{Min: l.p.cfg.Backoff, Max: l.p.cfg.BackoffMax}
 	for l.needed() {
@@ -47,7 +47,7 @@ func (l *link) run() {
 			if err == nil {
 				_ = conn.Close()
 			}
-			continue // link.needed fails the pending calls
+			continue // lane.needed fails the pending calls
 		}
 		if err = l.p.recordAttempt(l.to, err); err != nil {
 			l.fail(fmt.Errorf("%w: node %d at %s: %w", ErrUnreachable, l.to.ID, l.to.Addr(), err))
@@ -60,22 +60,22 @@ func (l *link) run() {
 	}
 }
 
-// needed reports whether any request is queued. If not, it removes the link from the pool, and the
-// next request creates a new link.
-func (l *link) needed() bool {
+// needed reports whether any request is queued. If not, it removes the lane from the pool, and the
+// next request creates a new lane.
+func (l *lane) needed() bool {
 	l.p.mu.Lock()
 	if !l.p.closed && len(l.queue) > 0 {
 		l.p.mu.Unlock()
 		return true
 	}
-	delete(l.p.links, l.linkKey)
+	delete(l.p.lanes, l.laneKey)
 	l.p.mu.Unlock()
 	l.fail(ErrClosed)
 	return false
 }
 
 // serve writes requests to a new connection until it closes, and reports whether the node sent any response.
-func (l *link) serve(conn, socket net.Conn, versions versions) (answered bool) {
+func (l *lane) serve(conn, socket net.Conn, versions versions) (answered bool) {
 	l.setConn(socket)
 	if tcp, ok := socket.(*net.TCPConn); ok {
 		l.watch(tcp)
@@ -95,14 +95,14 @@ func (l *link) serve(conn, socket net.Conn, versions versions) (answered bool) {
 	_ = conn.Close()
 	<-lost
 	if l.p.closing.Err() != nil {
-		return answered // link.needed fails the pending calls
+		return answered // lane.needed fails the pending calls
 	}
 	l.failInFlight(fmt.Errorf("%w: node %d at %s: %w", ErrDisconnected, l.to.ID, l.to.Addr(), err))
 	return answered
 }
 
 // take moves the queued calls to inFlight, assigns their correlation ids, and returns them.
-func (l *link) take(correlation *int32) []*call {
+func (l *lane) take(correlation *int32) []*call {
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
 	if l.conn == nil {
@@ -120,7 +120,7 @@ func (l *link) take(correlation *int32) []*call {
 
 // lost records that the connection has closed, and calls Config.Disconnected unless this side closed it.
 // It returns the reason that disconnect was given, if any.
-func (l *link) lost() (reason error) {
+func (l *lane) lost() (reason error) {
 	l.p.mu.Lock()
 	theirs := l.conn != nil && !l.p.closed
 	reason, l.conn, l.closedFor = l.closedFor, nil, nil
@@ -132,21 +132,21 @@ func (l *link) lost() (reason error) {
 }
 
 // disconnect closes the connection, if there is one. Its calls fail with ErrDisconnected. pool.mu is held.
-func (l *link) disconnect(reason error) {
+func (l *lane) disconnect(reason error) {
 	if l.conn != nil {
 		_ = l.conn.Close()
 		l.conn, l.closedFor = nil, reason
 	}
 }
 
-func (l *link) setConn(conn net.Conn) {
+func (l *lane) setConn(conn net.Conn) {
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
 	l.conn = conn
 }
 
 // finish completes a call, unless it has already ended.
-func (l *link) finish(c *call, resp kmsg.Response, err error) {
+func (l *lane) finish(c *call, resp kmsg.Response, err error) {
 	l.p.mu.Lock()
 	waiting := l.remove(c)
 	l.p.mu.Unlock()
@@ -156,16 +156,16 @@ func (l *link) finish(c *call, resp kmsg.Response, err error) {
 }
 
 // refuse fails a call that cannot be written. The writer may be its sender, so done gets its own goroutine.
-func (l *link) refuse(c *call, err error) {
+func (l *lane) refuse(c *call, err error) {
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
 	if l.remove(c) {
-		l.p.running.Go(func() { c.end(nil, err) }) // safe during Close: link.run waits for the writer
+		l.p.running.Go(func() { c.end(nil, err) }) // safe during Close: lane.run waits for the writer
 	}
 }
 
 // remove removes a call from the queue or from inFlight, and reports whether it was there.
-func (l *link) remove(c *call) bool {
+func (l *lane) remove(c *call) bool {
 	for _, list := range []*[]*call{&l.inFlight, &l.queue} {
 		if i := slices.Index(*list, c); i >= 0 {
 			*list = slices.Delete(*list, i, i+1)
@@ -176,7 +176,7 @@ func (l *link) remove(c *call) bool {
 }
 
 // fail fails all calls with err.
-func (l *link) fail(err error) {
+func (l *lane) fail(err error) {
 	l.failInFlight(err)
 	l.p.mu.Lock()
 	failed := l.queue
@@ -188,7 +188,7 @@ func (l *link) fail(err error) {
 }
 
 // failInFlight fails the calls that were written, or were about to be written, to the connection.
-func (l *link) failInFlight(err error) {
+func (l *lane) failInFlight(err error) {
 	l.p.mu.Lock()
 	failed := l.inFlight
 	l.inFlight = nil
@@ -200,11 +200,11 @@ func (l *link) failInFlight(err error) {
 
 // expire fails a call that has timed out. If the call was in flight, expire also closes the
 // connection: responses arrive in order, and such a long silence may mean that the connection is dead.
-func (l *link) expire(c *call) {
+func (l *lane) expire(c *call) {
 	l.p.mu.Lock()
 	if l.p.closed {
 		l.p.mu.Unlock()
-		return // link.run completes the call
+		return // lane.run completes the call
 	}
 	wasInFlight := slices.Contains(l.inFlight, c)
 	if !l.remove(c) {
@@ -214,7 +214,7 @@ func (l *link) expire(c *call) {
 	if wasInFlight {
 		l.disconnect(errors.New("another request timed out"))
 	}
-	l.p.running.Add(1) // safe: link.run is still running, or it would have completed the call
+	l.p.running.Add(1) // safe: lane.run is still running, or it would have completed the call
 	l.p.mu.Unlock()
 	defer l.p.running.Done()
 	c.done(nil, fmt.Errorf("%w: node %d at %s", ErrTimeout, l.to.ID, l.to.Addr()))

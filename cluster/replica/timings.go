@@ -9,32 +9,32 @@ import (
 	"kserver/cluster/replica/perbroker"
 )
 
-// pace holds what this broker measures for the controller's comparison of brokers, and the result of that comparison.
-type pace struct {
+// timings holds what this broker measures for the controller's comparison of brokers, and the result of that comparison.
+type timings struct {
 	sent      atomic.Int64 // record bytes sent to consumers
 	slow      atomic.Pointer[metadata.SlowSet]
 	followers perbroker.Map[metadata.Waits]
 }
 
 // confirmed records how long a follower took to receive and sync the records of one read.
-func (p *pace) confirmed(broker int32, took time.Duration) {
+func (p *timings) confirmed(broker int32, took time.Duration) {
 	p.followers.With(broker, func(f *metadata.Waits) { f.Count, f.Total = f.Count+1, f.Total+took })
 }
 
-// Pace returns the measurements since the start, without those of the log directories. It never blocks.
-func (m *Manager) Pace() *metadata.Pace {
-	pace := &metadata.Pace{Bytes: m.pace.sent.Load()}
-	for _, id := range m.pace.followers.IDs() {
-		m.pace.followers.With(id, func(f *metadata.Waits) {
-			pace.Followers = append(pace.Followers, metadata.FollowerWaits{Broker: id, Waits: *f})
+// Timings returns the measurements since the start, without those of the log directories. It never blocks.
+func (m *Manager) Timings() *metadata.Timings {
+	timings := &metadata.Timings{Bytes: m.timings.sent.Load()}
+	for _, id := range m.timings.followers.IDs() {
+		m.timings.followers.With(id, func(f *metadata.Waits) {
+			timings.Followers = append(timings.Followers, metadata.FollowerWaits{Broker: id, Waits: *f})
 		})
 	}
-	return pace
+	return timings
 }
 
 // Slow returns the slow disks and links of the cluster, as the controller last named them.
 func (m *Manager) Slow() metadata.SlowSet {
-	if s := m.pace.slow.Load(); s != nil {
+	if s := m.timings.slow.Load(); s != nil {
 		return *s
 	}
 	return nil
@@ -48,7 +48,7 @@ func (m *Manager) SetSlow(s metadata.SlowSet) {
 	if slices.Equal(s, m.Slow()) {
 		return
 	}
-	m.pace.slow.Store(&s)
+	m.timings.slow.Store(&s)
 	m.cfg.Clock.AfterFunc(0, func() { // the follower of an idle partition does not ask to join again
 		if !m.closed.Load() {
 			m.reviewAll(m.cfg.Image())

@@ -1,4 +1,4 @@
-package txnlink
+package txnrouter
 
 import (
 	"encoding/binary"
@@ -20,9 +20,9 @@ const (
 	markerClass        = "transaction-markers"
 )
 
-// Link connects this broker's transaction coordinator and partition leaders to the rest of the
+// Router connects this broker's transaction coordinator and partition leaders to the rest of the
 // cluster. It implements txn.Cluster. Its fields are set once, before use.
-type Link struct {
+type Router struct {
 	NodeID int32
 	// Image returns the metadata that requests see. Latest may be newer: a coordinator starts to work
 	// while the image that elects it is still being published. Only Latest can prove that something
@@ -44,17 +44,17 @@ type Link struct {
 }
 
 // FeatureLevel implements txn.Cluster.
-func (l *Link) FeatureLevel() int16 { return l.Image().Features()[metadata.TransactionFeature] }
+func (rt *Router) FeatureLevel() int16 { return rt.Image().Features()[metadata.TransactionFeature] }
 
 // NewProducerID implements txn.Cluster.
-func (l *Link) NewProducerID(done func(int64, error)) { l.ProducerID(done) }
+func (rt *Router) NewProducerID(done func(int64, error)) { rt.ProducerID(done) }
 
 // Leader implements txn.Cluster.
-func (l *Link) Leader(tp engine.TopicPartition) (broker int32, exists bool) {
-	if p := partitionIn(l.Image(), tp); p != nil {
+func (rt *Router) Leader(tp engine.TopicPartition) (broker int32, exists bool) {
+	if p := partitionIn(rt.Image(), tp); p != nil {
 		return p.Leader, true
 	}
-	return metadata.NoLeader, partitionIn(l.Latest(), tp) != nil
+	return metadata.NoLeader, partitionIn(rt.Latest(), tp) != nil
 }
 
 // partitionIn finds a partition, nil if the image has none.
@@ -67,20 +67,20 @@ func partitionIn(image *metadata.MetadataImage, tp engine.TopicPartition) *metad
 }
 
 // WriteMarkers implements txn.Cluster.
-func (l *Link) WriteMarkers(broker int32, req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse, error)) {
-	l.attempts.stamp(req, l.NodeID, broker, l.Markers.Clock.Now())
-	if broker == l.NodeID {
-		l.Markers.Serve(req, func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
+func (rt *Router) WriteMarkers(broker int32, req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse, error)) {
+	rt.attempts.stamp(req, rt.NodeID, broker, rt.Markers.Clock.Now())
+	if broker == rt.NodeID {
+		rt.Markers.Serve(req, func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
 		return
 	}
 	for i := range req.Markers {
 		for j := range req.Markers[i].Topics {
-			l.stampEpochs(&req.Markers[i].Topics[j])
+			rt.stampEpochs(&req.Markers[i].Topics[j])
 		}
 	}
-	l.send(broker, markerClass, req, func(resp kmsg.Response, err error) {
+	rt.send(broker, markerClass, req, func(resp kmsg.Response, err error) {
 		if err != nil {
-			l.attempts.lose(broker)
+			rt.attempts.lose(broker)
 			done(nil, err)
 			return
 		}
@@ -89,8 +89,8 @@ func (l *Link) WriteMarkers(broker int32, req *kmsg.WriteTxnMarkersRequest, done
 }
 
 // stampEpochs adds the leader epochs of a topic's partitions to the request.
-func (l *Link) stampEpochs(t *kmsg.WriteTxnMarkersRequestMarkerTopic) {
-	known, ok := l.Image().Topic(t.Topic)
+func (rt *Router) stampEpochs(t *kmsg.WriteTxnMarkersRequestMarkerTopic) {
+	known, ok := rt.Image().Topic(t.Topic)
 	if !ok {
 		return
 	}
@@ -104,35 +104,35 @@ func (l *Link) stampEpochs(t *kmsg.WriteTxnMarkersRequestMarkerTopic) {
 	t.UnknownTags.Set(leaderEpochsTag, epochs)
 }
 
-func (l *Link) send(broker int32, class string, req kmsg.Request, done func(kmsg.Response, error)) {
-	node, ok := l.Nodes(broker)
+func (rt *Router) send(broker int32, class string, req kmsg.Request, done func(kmsg.Response, error)) {
+	node, ok := rt.Nodes(broker)
 	if !ok {
 		done(nil, peer.ErrUnreachable)
 		return
 	}
-	l.Peers.Send(node, class, req, l.Timeout, done)
+	rt.Peers.Send(node, class, req, rt.Timeout, done)
 }
 
 // AddPartitions asks the transaction coordinator to add partitions of this broker to the producer's
 // transaction, or, with verifyOnly, to verify that they are part of it. done is called once, possibly
 // before AddPartitions returns, with a code for each partition.
-func (l *Link) AddPartitions(a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
-	coordinator, code := l.coordinatorOf(a.TransactionalID)
+func (rt *Router) AddPartitions(a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
+	coordinator, code := rt.coordinatorOf(a.TransactionalID)
 	switch {
 	case code != protocol.None:
 		done(each(a.Partitions, code))
-	case coordinator != l.NodeID:
-		l.addPartitionsAt(coordinator, a, verifyOnly, done)
+	case coordinator != rt.NodeID:
+		rt.addPartitionsAt(coordinator, a, verifyOnly, done)
 	case verifyOnly:
-		l.Coordinator.Verify(a, done)
+		rt.Coordinator.Verify(a, done)
 	default:
-		l.Coordinator.Add(a, func(code protocol.ErrorCode) { done(each(a.Partitions, code)) })
+		rt.Coordinator.Add(a, func(code protocol.ErrorCode) { done(each(a.Partitions, code)) })
 	}
 }
 
 // coordinatorOf finds the broker that coordinates a transactional id.
-func (l *Link) coordinatorOf(id string) (int32, protocol.ErrorCode) {
-	t, ok := l.Image().Topic(txn.TopicName)
+func (rt *Router) coordinatorOf(id string) (int32, protocol.ErrorCode) {
+	t, ok := rt.Image().Topic(txn.TopicName)
 	if !ok || len(t.Partitions) == 0 {
 		return metadata.NoLeader, protocol.CoordinatorNotAvailable
 	}
@@ -152,7 +152,7 @@ func each(partitions []engine.TopicPartition, code protocol.ErrorCode) []protoco
 }
 
 // addPartitionsAt is AddPartitions for a coordinator on another broker.
-func (l *Link) addPartitionsAt(coordinator int32, a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
+func (rt *Router) addPartitionsAt(coordinator int32, a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.Version = req.MaxVersion()
 	t := kmsg.AddPartitionsToTxnRequestTransaction{
@@ -166,7 +166,7 @@ func (l *Link) addPartitionsAt(coordinator int32, a txn.Addition, verifyOnly boo
 		last.Partitions = append(last.Partitions, tp.Partition)
 	}
 	req.Transactions = append(req.Transactions, t)
-	l.send(coordinator, addPartitionsClass, req, func(resp kmsg.Response, err error) {
+	rt.send(coordinator, addPartitionsClass, req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			done(each(a.Partitions, protocol.NetworkException))
 			return

@@ -9,19 +9,19 @@ import (
 	"kserver/protocol"
 )
 
-func TestPaceInAHeartbeat(t *testing.T) {
+func TestTimingsInAHeartbeat(t *testing.T) {
 	sent := BrokerReport{
-		Pace: &Pace{Exempt: true, Bytes: 7, Dirs: []DirWaits{{UUID{1}, Waits{2, 3}}}, Followers: []FollowerWaits{{4, Waits{5, 6}}}},
-		Slow: SlowSet{{1, UUID{}}, {2, UUID{3}}},
+		Timings: &Timings{Exempt: true, Bytes: 7, Dirs: []DirWaits{{UUID{1}, Waits{2, 3}}}, Followers: []FollowerWaits{{4, Waits{5, 6}}}},
+		Slow:    SlowSet{{1, UUID{}}, {2, UUID{3}}},
 	}
 	var tags kmsg.Tags
 	sent.Encode(&tags)
 	if got, _ := DecodeBrokerReport(&tags); !reflect.DeepEqual(got, sent) {
 		t.Errorf("got %+v, sent %+v", got, sent)
 	}
-	whole, _ := protocol.Tag(&tags, protocol.TagPace)
+	whole, _ := protocol.Tag(&tags, protocol.TagTimings)
 	for n := range whole {
-		if tags.Set(protocol.TagPace, whole[:n]); decodePace(&tags) != nil {
+		if tags.Set(protocol.TagTimings, whole[:n]); decodeTimings(&tags) != nil {
 			t.Errorf("%d of %d bytes are accepted", n, len(whole))
 		}
 	}

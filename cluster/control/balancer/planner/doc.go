@@ -1,4 +1,4 @@
-// Package balance plans the moves that repair and even out the placement of a cluster's replicas. It
+// Package planner plans the moves that repair and even out the placement of a cluster's replicas. It
 // knows nothing of metadata, requests, clocks or randomness: Plan is a pure function, and needs no history.
 // Package placement chooses the brokers of new partitions.
 //
@@ -25,4 +25,4 @@
 // The large changes that retention causes are hidden by Partition.Peak.
 //
 // No move changes the number of replicas. Only goals 1 and 2 move a partition that has a replica out of sync.
-package balance
+package planner

@@ -1,4 +1,4 @@
-package txnlink
+package txnrouter
 
 import (
 	"errors"

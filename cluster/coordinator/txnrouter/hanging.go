@@ -1,4 +1,4 @@
-package txnlink
+package txnrouter
 
 import (
 	"log/slog"
@@ -23,7 +23,7 @@ import (
 // that they do not know it (see inquiry). It is aborted when two consecutive rounds find this and its
 // producer has written nothing to the partition in the meantime.
 type Hanging struct {
-	Link     *Link
+	Router   *Router
 	Replicas *replica.Manager
 	Interval time.Duration // between two rounds
 	Timer    coordinator.Timer
@@ -66,7 +66,7 @@ func (h *Hanging) round() {
 		return
 	}
 	slices.Sort(producerIDs)
-	h.Link.inquire(slices.Compact(producerIDs), func(q *inquiry) {
+	h.Router.inquire(slices.Compact(producerIDs), func(q *inquiry) {
 		h.Do(roundBytes, func() {
 			h.abortOverdue(asked, q)
 			h.Start()
@@ -97,12 +97,12 @@ func (h *Hanging) unchanged(o replica.OpenTxn) bool {
 func (h *Hanging) abort(o replica.OpenTxn) {
 	log := h.Logger.With("topic", o.Partition.Topic, "partition", o.Partition.Partition, "producerId", o.ProducerID)
 	log.Warn("aborting a hanging transaction that is unknown to all coordinators", "epoch", o.ProducerEpoch, "firstOffset", o.CurrentTxnStartOffset)
-	h.Link.Markers.serve(abortMarker(&o), func(resp *kmsg.WriteTxnMarkersResponse) {
+	h.Router.Markers.serve(abortMarker(&o), func(resp *kmsg.WriteTxnMarkersResponse) {
 		if code := protocol.ErrorCode(resp.Markers[0].Topics[0].Partitions[0].ErrorCode); code != protocol.None {
 			log.Warn("cannot abort the hanging transaction: will retry", "err", code.String())
 			return
 		}
-		h.Link.Coordinator.Metrics().Hanging.Add(1)
+		h.Router.Coordinator.Metrics().Hanging.Add(1)
 	})
 }
 

@@ -1,4 +1,4 @@
-package txnlink
+package txnrouter
 
 import (
 	"testing"
@@ -60,7 +60,7 @@ func withReport(t *testing.T, epoch int32, unreadable error) lister {
 	return func(req *kmsg.ListTransactionsRequest) (resp *kmsg.ListTransactionsResponse) {
 		storage, clock := coordinatortest.NewStorage(), coordinatortest.NewTime()
 		storage.Unreadable(unreadable)
-		c, err := txn.New(txn.Config{Partitions: 1, Storage: storage, Cluster: &Link{}, Timer: clock, Clock: clock})
+		c, err := txn.New(txn.Config{Partitions: 1, Storage: storage, Cluster: &Router{}, Timer: clock, Clock: clock})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,12 +89,12 @@ func TestHangingNeedsProof(t *testing.T) {
 			{"not in the report of an earlier coordinator", withReport(t, 4, nil), false},
 			{"not in the report of a coordinator that could not load", withReport(t, 5, protocol.ErrMalformed), false},
 		} {
-			l := &Link{
+			rt := &Router{
 				NodeID: 1, Image: imageWith(t), Latest: imageWith(t, txn.TopicName), Peers: c.coordinator,
 				Nodes: func(id int32) (peer.Node, bool) { return peer.Node{ID: id}, true },
 			}
 			var q *inquiry
-			l.inquire([]int64{7}, func(answered *inquiry) { q = answered })
+			rt.inquire([]int64{7}, func(answered *inquiry) { q = answered })
 			if got := q.hangs(txn.OpenPartition{ProducerID: 7, Partition: engine.TopicPartition{Topic: "t"}}); got != c.hangs {
 				t.Errorf("%s: hangs is %v", c.why, got)
 			}
@@ -105,11 +105,11 @@ func TestHangingNeedsProof(t *testing.T) {
 // A coordinator loads while its broker still publishes the image. It must not take the partitions of that image for
 // deleted, which would complete their transactions without markers.
 func TestUnpublishedPartitionExists(t *testing.T) {
-	l := &Link{Image: imageWith(t), Latest: imageWith(t, "t")}
-	if leader, exists := l.Leader(engine.TopicPartition{Topic: "t"}); !exists || leader != metadata.NoLeader {
+	rt := &Router{Image: imageWith(t), Latest: imageWith(t, "t")}
+	if leader, exists := rt.Leader(engine.TopicPartition{Topic: "t"}); !exists || leader != metadata.NoLeader {
 		t.Errorf("leader %d, exists %v; want a partition without a leader", leader, exists)
 	}
-	if _, exists := l.Leader(engine.TopicPartition{Topic: "deleted"}); exists {
+	if _, exists := rt.Leader(engine.TopicPartition{Topic: "deleted"}); exists {
 		t.Error("a deleted partition exists")
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"kserver/protocol"
 )
 
-// Pace is what a broker has measured since it started, so that the controller can compare brokers. It is part of
+// Timings is what a broker has measured since it started, so that the controller can compare brokers. It is part of
 // a heartbeat, not a metadata record.
-type Pace struct {
+type Timings struct {
 	// Exempt is true if the broker must not be treated as slow (replica.slow.exclusion.enable=false).
 	Exempt bool
 	// Bytes counts the record bytes that the broker has appended, and those that it has sent to consumers.
@@ -41,29 +41,29 @@ type FollowerWaits struct {
 	Waits
 }
 
-// paceHead is the part of an encoded Pace that precedes its lists.
-type paceHead struct {
+// timingsHead is the part of an encoded Timings that precedes its lists.
+type timingsHead struct {
 	Exempt          bool
 	Bytes           int64
 	Dirs, Followers uint16
 }
 
-func (p *Pace) encode(tags *kmsg.Tags) {
+func (p *Timings) encode(tags *kmsg.Tags) {
 	if p != nil {
-		head := paceHead{p.Exempt, p.Bytes, uint16(len(p.Dirs)), uint16(len(p.Followers))}
-		tags.Set(protocol.TagPace, appendFixed(appendFixed(appendFixed(nil, head), p.Dirs), p.Followers))
+		head := timingsHead{p.Exempt, p.Bytes, uint16(len(p.Dirs)), uint16(len(p.Followers))}
+		tags.Set(protocol.TagTimings, appendFixed(appendFixed(appendFixed(nil, head), p.Dirs), p.Followers))
 	}
 }
 
-// decodePace returns nil if the field is absent or invalid. It skips what a later release may append.
-func decodePace(tags *kmsg.Tags) *Pace {
-	b, _ := protocol.Tag(tags, protocol.TagPace)
-	var head paceHead
+// decodeTimings returns nil if the field is absent or invalid. It skips what a later release may append.
+func decodeTimings(tags *kmsg.Tags) *Timings {
+	b, _ := protocol.Tag(tags, protocol.TagTimings)
+	var head timingsHead
 	n, err := binary.Decode(b, binary.BigEndian, &head)
 	if err != nil {
 		return nil
 	}
-	p := &Pace{Exempt: head.Exempt, Bytes: head.Bytes}
+	p := &Timings{Exempt: head.Exempt, Bytes: head.Bytes}
 	b, dirsOK := decodeFixed(b[n:], int(head.Dirs), &p.Dirs)
 	if _, ok := decodeFixed(b, int(head.Followers), &p.Followers); !ok || !dirsOK {
 		return nil
