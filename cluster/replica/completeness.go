@@ -78,7 +78,8 @@ func hasGap(batches []byte, from int64) bool {
 		if err != nil { // the end, or a batch that will not be appended
 			return false
 		}
-		if b.BaseOffset() > from || b.Count() <= b.LastOffsetDelta() {
+		thinned := b.Count() <= b.LastOffsetDelta() && !b.IsProducerReset() // a failover of a mirror may append one, which never had records
+		if b.BaseOffset() > from || thinned {
 			return true
 		}
 		batches, from = rest, b.NextOffset()

@@ -47,3 +47,13 @@ func TestCompletenessDecisions(t *testing.T) {
 		}
 	}
 }
+
+// An in-sync follower of an idle partition may think its log older than its assignment, when a failover ends the mirror with a reset.
+func TestProducerResetIsNoGap(t *testing.T) {
+	const end = 10
+	for base, want := range map[int64]followerStep{end: endCopy, end + 1: startAgain} {
+		if got := (holdings{end: end}).asFollower(5, end, true, false, recordbatch.NewProducerReset(base)); got != want {
+			t.Errorf("a reset at offset %d: step %d, want %d", base, got, want)
+		}
+	}
+}

@@ -70,10 +70,10 @@ func (m Mirrored) refusal() *protocol.Error {
 }
 
 // gapsAreTheSources reports whether this follower of a mirror has all that its leader can have compacted. Unlike other leaders,
-// that of a mirror also appends gaps, and these must not make an in-sync follower discard its log.
+// that of a mirror also appends gaps, and these must not make an in-sync follower discard its log. It does so only below the cut.
 func (p follower) gapsAreTheSources(epoch int32, highWatermark int64, batches []byte) bool {
 	assignment, l := p.assigned()
-	if l.Mirror.State == "" {
+	if l.Mirror.State == "" || max(p.log.LogEndOffset(), highWatermark) >= l.Mirror.Cut {
 		return false
 	}
 	first, _, err := recordbatch.Next(batches)

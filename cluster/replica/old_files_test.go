@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 )
 
@@ -32,6 +33,17 @@ func TestOldFilesReviveNoKey(t *testing.T) {
 		"cut off":  func(s compactedTopic) { s.nodes[2].publish() },
 		"snapshot": func(s compactedTopic) { snapshot(s); s.nodes[2].publish() },
 		"restart":  func(s compactedTopic) { s.crash(3); s.restart(3) },
+		"a former mirror, whose ISR names the replica": func(s compactedTopic) {
+			s.settings.Mirror, s.settings.Cuts = metadata.Mirror{State: operations.MirrorPromoted}, []metadata.Cut{{Offset: 1}}
+			s.change(&metadata.PartitionChangeRecord{TopicID: testID, ISR: []int32{1, 2, 3}})
+			for _, s.deaf = range [][]int32{{1, 2, 3}, nil} { // at first no broker learns that broker 3 has left the ISR again
+				s.mute = s.deaf != nil
+				for _, n := range s.nodes {
+					n.publish()
+				}
+				s.run(50 * time.Millisecond)
+			}
+		},
 		"crash before the first fetch": func(s compactedTopic) {
 			s.nodes[2].publish()
 			s.crash(3)
