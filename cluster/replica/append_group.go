@@ -3,8 +3,7 @@ package replica
 import "kserver/engine"
 
 // An AppendGroup holds back the commit round and the followers' fetches until all partitions of one
-// produce request, or of one response to a link, are
-// appended. Otherwise the first append would start both at once,
+// produce request, or of one response to a link, are appended. Otherwise the first append would start both at once,
 // and the other partitions would wait for that sync on every replica, and then for their own.
 //
 // The zero value is ready to use. A group is not safe for concurrent use.

@@ -21,7 +21,8 @@ import (
 // and a record is committed.
 //
 // The controller is real and gets real requests, and so is the leader's replication state (every_order_leader_test.go).
-// every_order_brokers_test.go models the rest of the brokers, and every_order_checks_test.go says what must hold. compare_logs_test.go in package cluster has real brokers.
+// every_order_brokers_test.go models the rest of the brokers, and every_order_checks_test.go says what must hold.
+// compare_logs_test.go in package cluster has real brokers.
 func TestEveryOrderOfFaults(t *testing.T) {
 	t.Parallel()
 	for _, setup := range []orderSetup{

@@ -13,5 +13,6 @@
 //	handovers    AppendedAlone, Drain, EndDrain                     drain.go
 //	results      Advance, HighWatermark, Acknowledgeable; Hold      offsets.go
 //
-// With the build tag "invariants", each event checks the rules of invariants.go. The scripts in testdata show the events at work.
+// With the build tag "invariants", each event that could break a rule of invariants.go checks them all.
+// The scripts in testdata show the events at work.
 package state
