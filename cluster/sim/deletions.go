@@ -149,11 +149,13 @@ func (w *world) leftovers() string {
 			if known == nil || known.lost || known.givenUp || known.flipped != nil || w.quorumRecovered {
 				continue
 			}
-			// A leader without a record from a stray's epochs is no evidence against its uncommitted records.
-			if strings.HasSuffix(dir, "-stray") && (known.end() == 0 || known.beginsAfter(m.batchesIn(dir))) {
+			// A leader without a record from a stray's epochs is no evidence against its uncommitted records. Nor is one after an
+			// election that the controller could not prove clean, even if that has lost nothing.
+			t, _ := w.checks.newest.Topic(name.topic)
+			unproven := w.checks.newest.UncleanSince(metadata.PartitionID{TopicID: t.ID, Index: name.index}, -1)
+			if strings.HasSuffix(dir, "-stray") && (known.end() == 0 || known.beginsAfter(m.batchesIn(dir)) || unproven) {
 				continue
 			}
-			t, _ := w.checks.newest.Topic(name.topic)
 			id, _ := vfs.ReadFile(m.disk, path.Join(dir, "partition.metadata"), 1<<10) // empty if it is missing
 			current := slices.Contains(known.state.Replicas, m.id) && path.Base(dir) == name.String()
 			if !current && bytes.Contains(id, []byte(t.ID.String())) {
