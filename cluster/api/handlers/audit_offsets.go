@@ -52,7 +52,7 @@ func (u *groupUse) isReset(id uint64, replaced *group.Replaced, code protocol.Er
 	if rewinds {
 		rewound++
 	}
-	if code == protocol.None {
+	if code == protocol.None || again {
 		if u.rewinds == nil || len(u.rewinds) > maxGroupsInUse {
 			u.rewinds = map[uint64]int{}
 		}

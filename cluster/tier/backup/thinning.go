@@ -44,17 +44,20 @@ type bridge struct {
 func (p *Points) Thin(now time.Time) {
 	all, stays := slices.Collect(p.Kept()), map[*Point]bool{}
 	bridges := map[metadata.UUID][]bridge{}
+	// A topic's records are compared with the first point of the slot, or its own last bridge since. Another topic's may not stay.
 	var before *Point
+	lastBridge := map[metadata.UUID]*Point{}
 	for i, point := range p.History {
 		slot := slotOf(now.Sub(point.Taken))
 		if before == nil || i+1 == len(all) || !point.Taken.Truncate(slot).Equal(before.Taken.Truncate(slot)) {
 			stays[point], before = true, point
+			clear(lastBridge)
 			continue
 		}
-		previous := before
 		for id := range point.Topics {
+			previous := cmp.Or(lastBridge[id], before)
 			if lost := point.lossAfter(id, previous, all[i+1]); lost > 0 {
-				bridges[id], before = append(bridges[id], bridge{point: point, lost: lost}), point
+				bridges[id], lastBridge[id] = append(bridges[id], bridge{point: point, lost: lost}), point
 			}
 		}
 	}
@@ -85,7 +88,9 @@ func largest(bridges map[metadata.UUID][]bridge) map[*Point]bool {
 			ranked = append(ranked, bridge{b.point, b.lost, rank})
 		}
 	}
-	slices.SortFunc(ranked, func(a, b bridge) int { return cmp.Or(cmp.Compare(a.rank, b.rank), newestFirst(a, b)) })
+	slices.SortFunc(ranked, func(a, b bridge) int {
+		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(b.lost, a.lost), newestFirst(a, b))
+	})
 	chosen := map[*Point]bool{}
 	for _, b := range ranked {
 		if len(chosen) < maxBridges {
