@@ -13,7 +13,7 @@ import (
 
 const (
 	// sessionEvictionAge is the idle time after which any new session may evict a session, and the age
-	// after which a larger session may evict it (Kafka: Session
+	// after which a larger session may evict it (Kafka: FetchSession
 	// minIncrementalFetchSessionEvictionMs).
 	sessionEvictionAge = 120 * time.Second
 

@@ -18,8 +18,8 @@ func (r *Replication) check() {
 	}
 }
 
-// brokenInvariant returns the first invariant that does not hold, or "". highWatermark <= durable is not among them: a truncation
-// may be reported after a sync that has followed it.
+// brokenInvariant returns the first invariant that does not hold, or "". highWatermark <= durable holds only when the high
+// watermark rises: a truncation may be reported after a sync that has followed it.
 func (r *Replication) brokenInvariant() string {
 	replicated := r.leading && len(r.partition.Replicas) > 1
 	switch o := r.asLeader; {
@@ -43,4 +43,15 @@ func (r *Replication) brokenInvariant() string {
 		}
 	}
 	return ""
+}
+
+// checkCommitted panics if the high watermark has just passed a record that a replica in the metadata's ISR may lack.
+func (r *Replication) checkCommitted() {
+	if !invariants.Enabled || planted.Is(planted.LeaderCommitsAlone) || planted.Is(planted.LeaverNotAwaited) { // the simulator must find those
+		return
+	}
+	lacks := func(f follower) bool { return slices.Contains(r.partition.ISR, f.id) && f.end < r.highWatermark }
+	if r.highWatermark > r.durable || slices.ContainsFunc(r.followers(), lacks) {
+		panic(fmt.Sprintf("state: a replica in the ISR lacks committed records: %+v, %+v, %+v", *r, r.partition, r.asLeader))
+	}
 }

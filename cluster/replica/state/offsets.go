@@ -29,6 +29,7 @@ func (r *Replication) Advance(minISR int) bool {
 		return false
 	}
 	r.highWatermark = at
+	r.checkCommitted()
 	return true
 }
 
