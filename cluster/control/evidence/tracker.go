@@ -68,7 +68,8 @@ func (t *Tracker) Clone() *Tracker {
 	for _, b := range c.brokers {
 		b.departure.epochs = maps.Clone(b.departure.epochs)
 		b.session.handovers = cloneValues(b.session.handovers)
-		b.timings.disks, b.timings.followers, b.timings.verdicts = maps.Clone(b.timings.disks), maps.Clone(b.timings.followers), maps.Clone(b.timings.verdicts)
+		m := &b.timings
+		m.disks, m.followers, m.verdicts = maps.Clone(m.disks), maps.Clone(m.followers), maps.Clone(m.verdicts)
 	}
 	for _, q := range c.inquiries {
 		q.ends = maps.Clone(q.ends)

@@ -107,7 +107,10 @@ type sessionWatch struct {
 }
 
 func newSession(id int32, usesTopicID bool, reads replica.Isolation, parts []Partition) *Session {
-	s := &Session{ID: id, usesTopicID: usesTopicID, reads: reads, epoch: protocol.InitialSessionEpoch + 1, parts: make(map[Key]*sessionPartition, len(parts))}
+	s := &Session{
+		ID: id, usesTopicID: usesTopicID, reads: reads, epoch: protocol.InitialSessionEpoch + 1,
+		parts: make(map[Key]*sessionPartition, len(parts)),
+	}
 	for i := range parts {
 		s.put(&parts[i])
 	}

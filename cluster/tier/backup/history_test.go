@@ -161,7 +161,8 @@ func TestFormerSnapshotLosesItsExpiredVersions(t *testing.T) {
 	b.must(points.Write(t.Context(), b.store))
 
 	b.clock.Advance(3 * staleMargin)
-	if got, want := b.store.Keys(head.prefix), []string{head.prefix + "2-needed", head.prefix + "3-last", head.prefix + headName}; !slices.Equal(got, want) {
+	want := []string{head.prefix + "2-needed", head.prefix + "3-last", head.prefix + headName}
+	if got := b.store.Keys(head.prefix); !slices.Equal(got, want) {
 		t.Errorf("the bucket has %v, want %v", got, want)
 	}
 }
