@@ -46,7 +46,9 @@ func TestPlansOfGroups(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + address}}
 	u.run(exitOK, "produce", "t", "--file", u.file("1\n2\n3\n"))
 	u.run(exitOK, "consume", "t", "-g", "g", "-n", "2")
-	u.plans("group g could be deleted\n  offsets of t  1 partition -> none\n  Consumers that join the group later start according to their auto.offset.reset.\n", "group", "delete", "g")
+	u.plans("group g could be deleted\n  offsets of t  1 partition -> none\n  Consumers that join the group later start according to their auto.offset.reset.\n"+
+		"  To be able to undo this, first save the output of kserver group reset-offsets g --all-topics --to-current --export.\n",
+		"group", "delete", "g")
 	u.fails(client.ExitNotFound, "there is no group nope", "group", "delete", "nope", "--dry-run")
 
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))

@@ -242,7 +242,7 @@ func TestRestoreVerify(t *testing.T) {
 func TestRehearsal(t *testing.T) {
 	t.Parallel()
 	u := newBucketUser(t)
-	production := u.startOne()
+	production := u.startOne(noHistory...)
 	u.storeOrders("a", "b")
 	u.prints("a\n", words("consume orders --group billing -n 1")...)
 	u.await("the group's offset", func() bool { return u.storedOffset("billing", true) == 1 })

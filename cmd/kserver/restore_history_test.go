@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
 	"kserver/cmd/kserver/internal/restore"
+	"kserver/engine/objstore/filestore"
 )
 
 // awaitPoint waits for a recovery point that is taken after the call, and returns the flag that selects it.
@@ -14,9 +16,9 @@ func (u *bucketUser) awaitPoint() (at string) {
 	u.t.Helper()
 	now := time.Now()
 	u.await("a recovery point", func() bool {
-		safe := u.points().Safe
-		if safe != nil && safe.Taken.After(now) {
-			at = " --at " + restore.PointTime(safe.Taken)
+		points, err := backup.LoadPoints(u.t.Context(), filestore.New(u.dir)) // a new bucket has none
+		if err == nil && points.Safe != nil && points.Safe.Taken.After(now) {
+			at = " --at " + restore.PointTime(points.Safe.Taken)
 		}
 		return at != ""
 	})
