@@ -39,7 +39,7 @@ func TestTieredHistory(t *testing.T) {
 		h.checkCopies(point, fmt.Sprint("-", i))
 	}
 
-	rehearsed, old, older := points[len(points)*3/4], points[len(points)/2], points[1]
+	rehearsed, old, older := points[len(points)*3/4], points[len(points)/2], points[0]
 	scratch := &historyRun{restoreUser: *h.as("reader"), ledger: h.ledger, listed: h.listed}
 	scratch.restoreCluster(rehearsed, " --rehearse")
 	scratch.killAll()
@@ -60,7 +60,7 @@ func TestTieredHistory(t *testing.T) {
 	h.ledger = first
 	h.restoreCluster(older, "")
 	h.awaitPoint()
-	h.wantPoints(points[:2], points[2:])
+	h.wantPoints(points[:1], points[1:])
 	h.run("", "restore verify")
 }
 
@@ -165,13 +165,12 @@ func (h *historyRun) awaitPoint() (point listedPoint) {
 	return point
 }
 
-// wantPoints checks which points the bucket lists. The first point of a minute is never thinned out within the test's time, and others
-// only after five minutes.
+// wantPoints checks which points the bucket lists. Any may be thinned out after five minutes.
 func (h *historyRun) wantPoints(kept, givenUp []listedPoint) {
 	h.t.Helper()
 	listed := h.list().Points
 	for _, point := range kept {
-		if !slices.ContainsFunc(listed, point.is) {
+		if !slices.ContainsFunc(listed, point.is) && time.Since(point.Taken) < 5*time.Minute {
 			h.t.Errorf("the point of %v is no longer listed", point.Taken)
 		}
 	}

@@ -89,7 +89,9 @@ func testHistoryBesideRelease(t *testing.T, old string) {
 		for p := range 3 {
 			b.run("trimmed\n", fmt.Sprintf("produce %s --partition %d", topic, p))
 		}
-		awaitRecoveryPoint(t, b.run)
+		for second := time.Now().Truncate(time.Second).Add(time.Second); !b.list().RecoveryPoint.After(second); {
+			awaitRecoveryPoint(t, b.run) // thinning keeps the first point of each second
+		}
 		before := b.list()
 		segments := filepath.Join(b.dir, "topics", before.idOf(t, topic), "*/*.log")
 		for p := range 3 {

@@ -11,10 +11,11 @@ import (
 	"kserver/engine/objstore/filestore"
 )
 
-// awaitPoint waits for a recovery point that is taken after the call, and returns the flag that selects it.
+// awaitPoint waits for a recovery point that is taken after the call, and returns the flag that selects it. Thinning keeps the first
+// point of each second, so that one is after the call too.
 func (u *bucketUser) awaitPoint() (at string) {
 	u.t.Helper()
-	now := time.Now()
+	now := time.Now().Truncate(time.Second).Add(time.Second)
 	u.await("a recovery point", func() bool {
 		points, err := backup.LoadPoints(u.t.Context(), filestore.New(u.dir)) // a new bucket has none
 		if err == nil && points.Safe != nil && points.Safe.Taken.After(now) {
@@ -39,7 +40,7 @@ func TestMistakesAreUndoneManyPointsLater(t *testing.T) {
 	u.run(exitOK, words("config unset topic orders retention.ms")...)
 	u.run(exitOK, words("produce orders --value fourth")...)
 	u.run(exitOK, words("group reset-offsets billing --topic orders --to-latest --execute")...)
-	for range 5 {
+	for range 3 {
 		u.awaitPoint()
 	}
 
