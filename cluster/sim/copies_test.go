@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -76,10 +77,14 @@ func (w *world) awaitUploads() {
 	}
 }
 
+// expectUploaded checks that the manifests still have the bytes of each segment, by itself or in a merged one.
 func (w *world) expectUploaded(want map[string]string) {
 	have := w.uploaded()
 	for _, key := range slices.Sorted(maps.Keys(want)) {
-		if have[key] != want[key] {
+		holds := func(other string) bool {
+			return path.Dir(other) == path.Dir(key) && strings.Contains(have[other], want[key])
+		}
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(have)), holds) {
 			w.failf("the bucket has lost %s", key)
 		}
 	}
