@@ -1,5 +1,7 @@
 package planner
 
+import "slices"
+
 // Cluster is the input of Plan. If two choices are equally good, the order of the lists decides.
 type Cluster struct {
 	Brokers    []Broker
@@ -45,7 +47,7 @@ const (
 // Partition is one partition of the cluster.
 type Partition struct {
 	Topic string
-	// Replicas starts with the preferred leader. For a partition that is Moving, it is the target.
+	// Replicas starts with the preferred leader, unless LeaderRacks passes it over. For a partition that is Moving, it is the target.
 	Replicas []int32
 	// Dirs is parallel to Replicas, and holds indexes into Broker.Dirs. If it is nil, they are all 0.
 	Dirs []int
@@ -64,6 +66,10 @@ type Partition struct {
 	// Moving is true while a reassignment is in progress. The partition then gets no other move.
 	Moving bool
 	Pin    Pin
+	// LeaderRacks is leader.preferred.racks. If there are replicas in these racks, the first of them is the preferred leader.
+	LeaderRacks []string
+	// Held is true if the leader was chosen by its traffic. It then moves only for the first six goals.
+	Held bool
 }
 
 // Pin restricts the reasons for which a partition moves.
@@ -85,6 +91,8 @@ const (
 type Options struct {
 	// EvacuateOnly plans only the moves of the first goal.
 	EvacuateOnly bool
+	// SpreadTopics copies replicas until each topic is spread evenly.
+	SpreadTopics bool
 	// MaxDiskPercent is the disk use up to which a log directory gets replicas. One that is five points above
 	// it gives replicas away. 0 means no limit but the capacity.
 	MaxDiskPercent int
@@ -106,7 +114,12 @@ type Result struct {
 	Stuck []Stuck
 }
 
-// Move replaces replicas of a partition or, for the reason EvenLeaders, only reorders them.
+// Any reports whether one of Moves and Later satisfies f.
+func (r *Result) Any(f func(Move) bool) bool {
+	return slices.ContainsFunc(r.Moves, f) || slices.ContainsFunc(r.Later, f)
+}
+
+// Move replaces replicas of a partition or, if it has no Copies, only reorders them.
 type Move struct {
 	// Partition is an index into Cluster.Partitions.
 	Partition int
@@ -136,9 +149,11 @@ const (
 	OutOfSpace     Reason = "a disk is full"
 	SpreadRacks    Reason = "spread over racks"
 	DiskFull       Reason = "a disk is too full"
+	SpreadTopic    Reason = "spread the topic"
 	EvenReplicas   Reason = "even out replicas"
 	EvenBytes      Reason = "even out bytes"
 	EvenLeaders    Reason = "even out leaders"
+	PreferRacks    Reason = "list the leader in a preferred rack first"
 )
 
 // Stuck is a partition whose replica on Broker must move but cannot.

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"slices"
 )
 
@@ -29,7 +28,7 @@ func Plan(c Cluster, o Options) Result {
 }
 
 // round plans at most one move for each partition, for the first goals that need any. It reports
-// whether those are among the first five, whose moves need not wait for the moves in progress.
+// whether those are among the first six, whose moves need not wait for the moves in progress.
 func (p *planner) round() (early bool) {
 	p.begin()
 	if p.evacuate(); p.EvacuateOnly {
@@ -38,11 +37,17 @@ func (p *planner) round() (early bool) {
 	p.relieveDisks(OutOfSpace)
 	p.spreadRacks()
 	p.relieveDisks(DiskFull)
-	if p.evenReplicas(); len(p.moves) > 0 {
+	repairs := len(p.moves)
+	if p.spreadTopics(); len(p.moves) == repairs {
+		p.evenReplicas()
+	}
+	if len(p.moves) > 0 {
 		return true
 	}
-	if p.evenBytes(); len(p.moves) == 0 {
-		p.evenLeaders()
+	for _, goal := range []func(){p.evenBytes, p.spreadLeaders, p.evenLeaders, p.listLeadersFirst} {
+		if len(p.moves) == 0 {
+			goal()
+		}
 	}
 	return false
 }
@@ -53,7 +58,8 @@ type planner struct {
 	brokers    []*broker
 	active     []*broker // those in the state Active
 	partitions []partition
-	moving     bool // some partition is Moving
+	topics     [][]*partition // by topic number
+	moving     bool           // some partition is Moving
 
 	moves []Move // of this round
 	stuck []Stuck
@@ -63,13 +69,14 @@ type broker struct {
 	Broker
 	index, rack       int // rack is the same number for the same rack
 	replicas, leaders int
-	bytes             int64       // the sum of the weights
-	topics            map[int]int // replicas by topic number
+	bytes             int64         // the sum of the weights
+	topics            map[int]share // by topic number
 	dirs              []*dir
-	// movable holds the settled partitions. It may include some that have moved in this round.
-	movable []*partition
-	cursor  int // where the next search in movable starts
+	movable           offers
 }
+
+// share is a broker's part of one topic.
+type share struct{ replicas, leaders int }
 
 type partition struct {
 	Partition
@@ -85,7 +92,7 @@ func newPlanner(c Cluster, o Options) *planner {
 	byID, racks, topics := map[int32]*broker{}, map[string]int{}, map[string]int{}
 	find := func(b Broker) *broker {
 		if byID[b.ID] == nil {
-			added := &broker{Broker: b, index: len(p.brokers), rack: number(racks, b.Rack), topics: map[int]int{}}
+			added := &broker{Broker: b, index: len(p.brokers), rack: number(racks, b.Rack), topics: map[int]share{}}
 			if b.Rack == "" {
 				added.rack = -1 - added.index
 			}
@@ -110,6 +117,11 @@ func newPlanner(c Cluster, o Options) *planner {
 			part.in[at] = part.firstDir(at)
 			part.count(at, 1)
 		}
+		part.countLeader(1)
+		if part.topic == len(p.topics) {
+			p.topics = append(p.topics, nil)
+		}
+		p.topics[part.topic] = append(p.topics[part.topic], part)
 		p.moving = p.moving || in.Moving
 	}
 	return p
@@ -129,13 +141,13 @@ func number(numbers map[string]int, name string) int {
 func (p *planner) begin() {
 	p.moves, p.stuck = nil, nil
 	for _, b := range p.brokers {
-		b.movable, b.cursor = b.movable[:0], 0
+		b.movable = offers{parts: b.movable.parts[:0]}
 	}
 	for i := range p.partitions {
 		part := &p.partitions[i]
 		if part.moved = false; part.settled() {
 			for _, b := range part.on {
-				b.movable = append(b.movable, part)
+				b.movable.add(part)
 			}
 		}
 	}
@@ -162,21 +174,26 @@ func (part *partition) weight() int64 { return max(part.Bytes, part.Peak) }
 func (part *partition) count(at, sign int) {
 	b := part.on[at]
 	b.replicas += sign
-	b.topics[part.topic] += sign
+	b.topics[part.topic] = share{b.topics[part.topic].replicas + sign, b.topics[part.topic].leaders}
 	b.bytes += int64(sign) * part.weight()
 	if d := part.in[at]; d != nil {
 		d.replicas += sign
 		d.regrowth += int64(sign) * (part.weight() - part.Bytes)
 	}
-	if at == 0 {
-		b.leaders += sign
-	}
+}
+
+// countLeader is count for the preferred leader.
+func (part *partition) countLeader(sign int) {
+	b := part.leader()
+	b.leaders += sign
+	b.topics[part.topic] = share{b.topics[part.topic].replicas, b.topics[part.topic].leaders + sign}
 }
 
 // replace gives the replica of from to a broker on which it fits, at the same position.
 func (p *planner) replace(part *partition, from, to *broker) {
 	at, created := slices.Index(part.on, from), Copy{to.ID, UnknownDir}
 	part.count(at, -1)
+	part.countLeader(-1)
 	if d := part.in[at]; d != nil {
 		d.Leaving += part.Bytes
 	}
@@ -186,6 +203,7 @@ func (p *planner) replace(part *partition, from, to *broker) {
 	}
 	part.on[at], part.in[at], part.copies = to, d, append(part.copies, created)
 	part.count(at, 1)
+	part.countLeader(1)
 	if from.State == Gone || slices.Contains(part.OutOfSync, from.ID) {
 		part.InSync++
 	}
@@ -221,25 +239,17 @@ func (part *partition) inRack(b, except *broker) (n int) {
 	return n
 }
 
-// canMove reports whether a movable replica can go to another broker without a worse spread over the racks.
-func (p *planner) canMove(part *partition, from, to *broker) bool {
-	return !part.moved && !slices.Contains(part.on, to) && part.inRack(to, from) <= part.inRack(from, from) && p.fitsAtPeak(part, to)
+// keepsRacks reports whether a move leaves the partition spread over the racks at least as well.
+func (part *partition) keepsRacks(from, to *broker) bool {
+	return part.inRack(to, from) <= part.inRack(from, from)
 }
 
-// level evens out a figure of the active brokers. It calls shift for the broker with the highest figure and
-// each broker that is more than gap below it, lowest first, until shift reports that it has planned a
-// move. Then it starts again. A broker that can give nothing is not tried again in this round.
-func (p *planner) level(figure func(*broker) int64, gap int64, shift func(from, to *broker) bool) {
-	order, exhausted := slices.Clone(p.active), make([]bool, len(p.brokers))
-	for shifted := true; shifted; {
-		slices.SortStableFunc(order, func(a, b *broker) int { return cmp.Compare(figure(a), figure(b)) })
-		shifted = false
-		for high := len(order) - 1; high > 0 && !shifted; high-- {
-			from := order[high]
-			for low := 0; !shifted && !exhausted[from.index] && figure(from)-figure(order[low]) > gap; low++ {
-				shifted = shift(from, order[low])
-			}
-			exhausted[from.index] = !shifted
-		}
-	}
+// canMove reports whether a movable replica can go to another broker without a worse spread over the racks.
+func (p *planner) canMove(part *partition, from, to *broker) bool {
+	return !part.moved && !slices.Contains(part.on, to) && part.keepsRacks(from, to) && p.fitsAtPeak(part, to)
+}
+
+// canEven is canMove for the goals that only even out the brokers.
+func (p *planner) canEven(part *partition, from, to *broker) bool {
+	return p.canMove(part, from, to) && !part.strands(from, to)
 }

@@ -2,19 +2,22 @@ package planner
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"kserver/internal/idset"
 	"kserver/internal/testkit/sweep"
 )
 
 const gib = 1 << 30
 
-var usual = Options{MaxDiskPercent: 80, TolerancePercent: 10, ToleranceBytes: 1 << 20}
+var usual = Options{SpreadTopics: true, MaxDiskPercent: 80, TolerancePercent: 10, ToleranceBytes: 1 << 20}
 
 // brokers returns active brokers with the ids 0, 1, ..., one for each letter, which names its rack.
 func brokers(racks string) (out []Broker) {
@@ -69,6 +72,15 @@ func (c *Cluster) check(t *testing.T, m Move, o Options) {
 		fail("the partition must be left alone")
 	case !evacuates && c.racksOf(m.To) < c.racksOf(m.From):
 		fail("loses a rack")
+	case !evacuates && m.Reason != DiskFull && len(c.inLeaderRacks(p, m.From)) > 0 && len(c.inLeaderRacks(p, m.To)) == 0:
+		fail("leaves the preferred racks")
+	case m.Reason == SpreadTopic && !o.SpreadTopics:
+		fail("copies data to spread a topic")
+	case p.Held && m.Reason == EvenBytes && !slices.Contains(m.To, c.leaderOf(p)),
+		p.Held && m.Reason == EvenLeaders:
+		fail("undoes a choice by traffic")
+	case (m.Reason == EvenLeaders || m.Reason == PreferRacks) && !idset.Equal(m.From, m.To):
+		fail("copies data for a leader")
 	}
 	for _, b := range c.Brokers {
 		had, has := slices.Contains(m.From, b.ID), slices.Contains(m.To, b.ID)
@@ -91,9 +103,13 @@ func (c *Cluster) settle(t *testing.T, o Options, batch int) (done []Move) {
 		if len(moves) == 0 {
 			return done
 		}
+		before := c.unevenness()
 		for i, m := range moves {
 			c.check(t, m, o)
 			c.complete(m)
+			if !m.Paired {
+				before = c.checkKeepsTopics(t, m, before)
+			}
 			if done = append(done, m); i+1 >= batch && !m.Paired {
 				break
 			}
@@ -165,25 +181,6 @@ func TestNewBrokersAreFilled(t *testing.T) {
 	}
 }
 
-func TestEachTopicSpreadsToANewBroker(t *testing.T) {
-	c := &Cluster{Brokers: brokers("aaaa")}
-	for topic := range 50 {
-		for i := range int32(12) {
-			c.Partitions = append(c.Partitions, Partition{Topic: fmt.Sprint(topic), Replicas: []int32{i % 3, (i + 1) % 3}, InSync: 2})
-		}
-	}
-	c.settle(t, usual, 1000)
-	got := map[string]int{}
-	for _, p := range c.Partitions {
-		got[p.Topic] += int(oneIf(slices.Contains(p.Replicas, 3)))
-	}
-	for topic, n := range got {
-		if n < 4 || n > 8 {
-			t.Errorf("the new broker has %d of the 24 replicas of topic %s, want about 6", n, topic)
-		}
-	}
-}
-
 func (c *Cluster) bytesOn(id int32) (bytes int64) {
 	for _, p := range c.Partitions {
 		bytes += oneIf(slices.Contains(p.Replicas, id)) * p.Bytes
@@ -227,6 +224,14 @@ func awkward(r *rand.Rand) *Cluster {
 			p.Bytes = 0
 		}
 	}
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		if i > 0 && p.Topic == c.Partitions[i-1].Topic {
+			p.LeaderRacks, p.Held = c.Partitions[i-1].LeaderRacks, c.Partitions[i-1].Held
+			continue
+		}
+		p.LeaderRacks, p.Held = []string{"b", "a", "unknown"}[:max(0, r.IntN(8)-4)], r.IntN(8) == 0
+	}
 	return c
 }
 
@@ -236,7 +241,7 @@ func TestPlansEndAndKeepTheirPromises(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
 			c, o := awkward(r), usual
-			o.EvacuateOnly = r.IntN(10) == 0
+			o.EvacuateOnly, o.SpreadTopics = r.IntN(10) == 0, r.IntN(4) > 0
 			if first := Plan(*c, o); !reflect.DeepEqual(first, Plan(*c, o)) {
 				t.Fatal("the same cluster gave two plans")
 			}
@@ -244,6 +249,9 @@ func TestPlansEndAndKeepTheirPromises(t *testing.T) {
 			result := Plan(*c, o)
 			if len(result.Later) > 0 {
 				t.Fatalf("nothing can start, yet moves are forecast: %+v", result.Later)
+			}
+			if !o.EvacuateOnly {
+				c.requireTopicsSpread(t, o)
 			}
 			for i, p := range c.Partitions {
 				for _, id := range p.Replicas {
@@ -389,8 +397,11 @@ func large(partitions int) map[string]func() *Cluster {
 		return filled(rand.New(rand.NewPCG(1, 5)), all, used, partitions, 3)
 	}
 	return map[string]func() *Cluster{
-		"doubled":           func() *Cluster { return fill(racks("a"), 50) },
-		"racks are ignored": func() *Cluster { return fill(racks("abcd"), 100) },
+		"doubled":                func() *Cluster { return fill(racks("a"), 50) },
+		"racks are ignored":      func() *Cluster { return fill(racks("abcd"), 100) },
+		"unequal racks, doubled": func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, 30) },
+		"one topic, doubled":     func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, partitions) },
+		"tiny topics, doubled":   func() *Cluster { return striped(racks("abc"), 48, partitions, 2) },
 		"ten are draining": func() *Cluster {
 			c := fill(racks("a"), 100)
 			for id := range 10 {
@@ -419,7 +430,9 @@ func TestLargeClusters(t *testing.T) {
 			for _, m := range slices.Concat(result.Moves, result.Later) {
 				c.Partitions[m.Partition].Replicas = m.To
 			}
-			requireEven(t, c)
+			if !strings.Contains(name, ", doubled") { // their racks differ in size
+				requireEven(t, c)
+			}
 			start = time.Now()
 			if again := Plan(*c, usual); len(again.Moves)+len(again.Later)+len(again.Stuck) > 0 {
 				t.Fatalf("the balanced cluster has a plan of %d moves", len(again.Moves))
@@ -430,13 +443,15 @@ func TestLargeClusters(t *testing.T) {
 }
 
 func BenchmarkPlan(b *testing.B) {
-	for name, build := range large(100_000) {
-		b.Run(name, func(b *testing.B) {
-			c := build()
-			for b.Loop() {
-				Plan(*c, usual)
-			}
-		})
+	for _, name := range slices.Sorted(maps.Keys(large(0))) {
+		for _, partitions := range []int{10_000, 100_000} {
+			b.Run(fmt.Sprint(name, "/", partitions), func(b *testing.B) {
+				c := large(partitions)[name]()
+				for b.Loop() {
+					Plan(*c, usual)
+				}
+			})
+		}
 	}
 }
 

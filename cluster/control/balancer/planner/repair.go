@@ -69,7 +69,7 @@ func (p *planner) replacement(part *partition, from *broker, reason Reason) (*br
 	switch {
 	case part.InSync == 0:
 		return nil, NoLeader
-	case mayStay && (to == nil || part.Pin != Free || part.inRack(to, from) > part.inRack(from, from)):
+	case mayStay && (to == nil || part.Pin != Free || !part.keepsRacks(from, to)):
 		return from, ""
 	case part.Pin == Excluded && reason != BrokerDraining:
 		return nil, IsExcluded
@@ -84,7 +84,7 @@ func anyBroker(*broker) bool { return true }
 // target returns the best of the suitable brokers for the partition's replica on from, or why there is none.
 func (p *planner) target(part *partition, from *broker, suitable func(*broker) bool) (*broker, Obstacle) {
 	var best *broker
-	var lowest [4]int64
+	var lowest [5]int64
 	obstacle := NoBroker
 	for _, b := range p.active {
 		if slices.Contains(part.on, b) || !suitable(b) {
@@ -94,7 +94,9 @@ func (p *planner) target(part *partition, from *broker, suitable func(*broker) b
 			obstacle = NoSpace
 			continue
 		}
-		cost := [...]int64{int64(part.inRack(b, from)), int64(b.replicas), int64(b.topics[part.topic]), b.bytes}
+		cost := [...]int64{
+			int64(part.inRack(b, from)), oneIf(part.strands(from, b)), int64(b.topics[part.topic].replicas), int64(b.replicas), b.bytes,
+		}
 		if best == nil || slices.Compare(cost[:], lowest[:]) < 0 {
 			best, lowest = b, cost
 		}
