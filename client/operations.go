@@ -67,6 +67,16 @@ func AlterBalancer(ctx context.Context, cl *kgo.Client, order operations.AlterBa
 	return err
 }
 
+// EvenTraffic asks the controller to relieve the busiest broker of a measurement, or with validateOnly for the plan.
+func EvenTraffic(ctx context.Context, cl *kgo.Client, m operations.Measurement, validateOnly bool) (operations.TrafficPlan, error) {
+	order := operations.AlterBalancer{Action: operations.EvenTraffic, Measurement: &m, ValidateOnly: validateOnly}
+	plan, err := callJSON[operations.TrafficPlan](ctx, cl, "the balancer", &protocol.AlterBalancerRequest{}, order)
+	if errors.Is(err, kerr.InvalidRequest) && strings.Contains(err.Error(), "unknown field") {
+		err = Failf(ExitUnsupported, "balancing by traffic: %w", ErrUnsupported)
+	}
+	return plan, err
+}
+
 // Restore brings back metadata from a backup. The error matches ErrUnsupported if the broker or the controller
 // does not have the API.
 func Restore(ctx context.Context, cl kmsg.Requestor, subject string, what operations.Restore) (operations.Restored, error) {

@@ -151,6 +151,7 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 		sum := cmp.Or(sums[key], key)
 		sum.BytesIn += r.BytesIn
 		sum.BytesOut += r.BytesOut
+		sum.BytesOutNoRack += r.BytesOutNoRack
 		sum.Requests += r.Requests
 		sum.Errors += r.Errors
 		sum.Throttled += r.Throttled

@@ -21,27 +21,40 @@ import (
 const freshPlanWait = 5 * time.Second
 
 func newBalanceCommand(c *connection) *cobra.Command {
-	var noWait, cancel bool
+	var noWait, cancel, traffic bool
+	var measure time.Duration
 	var unpin []string
 	cmd := &cobra.Command{
 		Use:   "balance",
 		Short: "Show or carry out the controller's plan to balance the cluster",
 		Long: "Carry out the plan of the controller's balancer once, without its usual delay and even if it is off (balancer.enable),\n" +
-			"and show the progress. The plan evens out replicas, bytes and leaders, spreads replicas over racks, and replaces brokers\n" +
-			"that are gone. --dry-run shows the balancer's state and plan, and the partitions that cannot move.\n\n" +
+			"and show the progress. The plan evens out each topic and the brokers' replicas, bytes and leaders, spreads replicas over\n" +
+			"racks, and replaces brokers that are gone. --dry-run shows the balancer's state and plan, and the partitions that cannot move.\n\n" +
+			"--traffic instead measures the bytes of producers and consumers, and moves a few leaders away from the busiest broker if\n" +
+			"that lowers its traffic by 10 % or more. It copies no data. The balancer then leaves the leaders of the busy topics alone\n" +
+			"until brokers are added or removed, or you give --unpin.\n\n" +
 			"Partitions that you have assigned to brokers yourself are pinned: the balancer leaves them where they are until you\n" +
 			"give --unpin. This command needs kserver's controllers.",
-		Example: "  kserver cluster balance --dry-run\n  kserver cluster balance\n  kserver cluster balance --unpin orders",
-		Args:    exactly(),
+		Example: "  kserver cluster balance --dry-run\n  kserver cluster balance\n  kserver cluster balance --traffic --dry-run\n" +
+			"  kserver cluster balance --unpin orders",
+		Args: exactly(),
 	}
 	f := cmd.Flags()
 	f.BoolVar(&noWait, "no-wait", false, "return as soon as the balancer has the order")
 	f.BoolVar(&cancel, "cancel", false, "withdraw the order of an earlier run; the moves in progress complete")
-	f.StringSliceVar(&unpin, "unpin", nil, "only let the balancer move the partitions of these `topics` again")
+	f.StringSliceVar(&unpin, "unpin", nil, "only let the balancer move the partitions and leaders of these `topics` again")
+	f.BoolVar(&traffic, "traffic", false, "move leaders away from the broker with the most traffic")
+	f.DurationVar(&measure, "measure", operations.LoadWindow, "how long --traffic measures")
 	dryRun := dryRunFlag(cmd)
 	check := func([]string) error {
 		if countTrue(noWait, cancel, f.Changed("unpin")) > 1 {
 			return client.Usagef("give only one of --no-wait, --cancel and --unpin")
+		}
+		if traffic && (noWait || cancel || f.Changed("unpin")) {
+			return client.Usagef("--traffic cannot be combined with --no-wait, --cancel or --unpin")
+		}
+		if f.Changed("measure") && (!traffic || measure < operations.HistoryInterval || measure > maxMeasure) {
+			return client.Usagef("--measure needs --traffic, and a time from %v to %v", operations.HistoryInterval, maxMeasure)
 		}
 		if f.Changed("unpin") && len(unpin) == 0 {
 			return client.Usagef("--unpin needs a topic")
@@ -50,6 +63,8 @@ func newBalanceCommand(c *connection) *cobra.Command {
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
 		switch {
+		case traffic:
+			return balanceTraffic(s, measure, *dryRun)
 		case len(unpin) > 0:
 			return unpinTopics(ctx, s, unpin, *dryRun)
 		case cancel:
@@ -124,33 +139,44 @@ func showBalancerPlan(ctx context.Context, s *session) error {
 	})
 }
 
-// balancerPlan describes the planned moves, and the partitions that are stuck or pinned.
+// balancerPlan describes the moves that the command would carry out, and the partitions that are stuck, pinned or held.
 func balancerPlan(b *operations.Balancer) command.Plan {
+	planned, bytes := b.Plan, b.PlanBytes
+	if b.OnRequest.Total > 0 {
+		planned, bytes = b.OnRequest, b.OnRequestBytes
+	}
 	moves := command.NewPart("partitions", "", "could move")
-	moves.Title = count(b.Plan.Total, "move") + " planned"
-	for _, m := range b.Plan.Items {
+	moves.Title = count(planned.Total, "move") + " planned"
+	for _, m := range planned.Items {
 		moves.Change("replicas of "+topicPartition{m.Topic, m.Index}.String(), ids(m.From), ids(m.To))
 		moves.Changes[len(moves.Changes)-1].Note = m.Reason
 	}
-	if b.PlanBytes > 0 {
-		moves.Add("to copy", "about "+byteSize(b.PlanBytes))
+	if bytes > 0 {
+		moves.Add("to copy", "about "+byteSize(bytes))
 		moves.MarkVolatile()
 	}
-	noteUnlisted(&moves, b.Plan)
+	noteUnlisted(&moves, planned)
 	plan := command.Plan{moves}
 	if b.Stuck.Total > 0 {
 		plan = append(plan, stuckPart(b.Stuck))
 	}
 	if b.Pinned.Total > 0 {
-		pinned := command.NewPart("topics", "", "are pinned")
-		pinned.Title = count(b.Pinned.Total, "topic") + " with pinned partitions, which stay where they are until you give --unpin"
-		for _, t := range b.Pinned.Items {
-			pinned.Note("%s: %s", t.Topic, count(t.Partitions, "partition"))
-		}
-		noteUnlisted(&pinned, b.Pinned)
-		plan = append(plan, pinned)
+		plan = append(plan, pinnedPart(b.Pinned, "are pinned", "pinned partitions"))
+	}
+	if b.Held.Total > 0 {
+		plan = append(plan, pinnedPart(b.Held, "are held", "leaders that --traffic has chosen"))
 	}
 	return plan
+}
+
+func pinnedPart(topics operations.List[operations.PinnedTopic], done, what string) command.PlanPart {
+	part := command.NewPart("topics", "", done)
+	part.Title = count(topics.Total, "topic") + " with " + what + ", which stay where they are until you give --unpin"
+	for _, t := range topics.Items {
+		part.Note("%s: %s", t.Topic, count(t.Partitions, "partition"))
+	}
+	noteUnlisted(&part, topics)
+	return part
 }
 
 func stuckPart(stuck operations.List[operations.Stuck]) command.PlanPart {

@@ -158,6 +158,7 @@ func showHealth(out *output, status *operations.Status) error {
 		labelled(&text, "below min ISR", partitionNames(report.UnderMinISR))
 		labelled(&text, "under-replicated", partitionNames(report.UnderReplicated))
 		labelled(&text, "warning", report.Warnings)
+		labelled(&text, "preferred racks", firstNames(report.UnmetRacks, describeUnmet))
 		labelled(&text, "not checked", report.Unchecked)
 		if b := report.Backup; b != nil {
 			labelled(&text, "not backed up", firstNames(b.Unprotected, func(t operations.UnprotectedTopic) string { return t.Topic }))

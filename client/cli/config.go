@@ -182,6 +182,7 @@ func (c *connection) changeConfig(cmd *cobra.Command, change func([]string) (con
 	return c.admin(check, func(ctx context.Context, s *session, args []string) error {
 		changed := count(len(wanted.set)+len(wanted.unset), "setting")
 		notes := s.cluster.protectionNotes(r, wanted)
+		s.noteUnknownRacks(ctx, wanted.values)
 		if *dryRun {
 			part := command.NewPart(args[0], args[1], "could be changed")
 			part.Title = fmt.Sprintf("%s: %s could be changed", r, changed)

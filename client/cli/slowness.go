@@ -34,7 +34,7 @@ func noteSkew(s *session, status *operations.Status) {
 	found, _ := findSlowness(s, status)
 	for _, f := range found {
 		if f.Cause == health.Skewed {
-			s.out.note("%s; see kserver top --by partition", f.Text)
+			s.out.note("%s", f.Text)
 		}
 	}
 }

@@ -17,7 +17,8 @@ import (
 
 const topHelp = `Top shows which clients cause the load on the cluster: their bytes, requests, failed requests and
 throttle time per second, over the last 4 seconds. Replication is not counted. With topic in --by,
-it shows only the records that are produced and fetched.
+it shows only the records that are produced and fetched. If the brokers have racks, a note names
+the consumers that send no client.rack.
 
 --by broker, alone, shows the record bytes of each broker over the last 30 seconds, and splits the mean
 time of a produce request: QUEUE (waiting for the broker), LOCAL (the leader's append and sync), REMOTE
@@ -82,6 +83,7 @@ func newTopCommand(environ []string) *cobra.Command {
 		case operations.ViewPartitions:
 			return showTop(s.out, u, u.TopPartitions(*order), *limit, "TOPIC PARTITION BROKER IN/S OUT/S", partitionCells)
 		}
+		defer noteRackless(s.out, u)
 		header := strings.ToUpper(strings.Join(*by, " ")) + " IN/S OUT/S REQUESTS/S ERRORS/S THROTTLED-MS/S SOFTWARE"
 		return showTop(s.out, u, u.Top(*by, *order), *limit, header, func(r operations.UsageRow) []string { return usageCells(r, *by) })
 	})

@@ -38,14 +38,16 @@ func newTopicCreateCommand(c *connection) *cobra.Command {
 	f.BoolVar(&ifNotExists, "if-not-exists", false, "do not fail when a topic exists already")
 	dryRun := dryRunFlag(cmd)
 	settings := make(map[string]*string)
-	check := func([]string) error {
-		_, values, err := keyValues("--config", configs)
+	var values map[string]string
+	check := func([]string) (err error) {
+		_, values, err = keyValues("--config", configs)
 		for key, value := range values {
 			settings[key] = &value
 		}
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, names []string) error {
+		s.noteUnknownRacks(ctx, values)
 		create, defaults := s.cluster.adm.CreateTopics, map[string]kadm.Config(nil)
 		if *dryRun {
 			create = s.cluster.adm.ValidateCreateTopics
@@ -217,6 +219,7 @@ func alterTopics(ctx context.Context, s *session, names []string, partitions int
 	if err != nil {
 		return err
 	}
+	s.noteUnknownRacks(ctx, change.values)
 	resources := make([]resource, len(names))
 	for i, name := range names {
 		resources[i] = resource{kmsg.ConfigResourceTypeTopic, name}

@@ -40,6 +40,8 @@ var topicKeys = []*Def{
 		"Bytes of records between entries of the offset index."),
 	internal(obeyed(Int, "internal.segment.bytes", null, nil, ClusterWide,
 		"Segment size without lower bound, in bytes; overrides segment.bytes. Meant for tests.")),
+	clusterWide(own(List, "leader.preferred.racks", "", anyList(),
+		"Racks (broker.rack) in which the topic's leaders are while an in-sync replica is there. It moves no replica.")),
 	obeyed(Long, "local.retention.bytes", "-2", atLeast(-2), ClusterWide,
 		"Size of the local part of a tiered log, in bytes; -2 means retention.bytes."),
 	obeyed(Long, "local.retention.ms", "-2", atLeast(-2), ClusterWide,

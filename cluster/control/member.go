@@ -179,7 +179,7 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 
 // declaredSettings returns what a broker tells the controller about its settings.
 func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
-	declared := append(declaredReplication(b),
+	declared := append(declaredReplication(b), metadata.DeclareLeaderRacks(),
 		metadata.DeclareWriteCaching(), metadata.DeclareUnsynced(), metadata.DeclareTime(), metadata.DeclareCuts())
 	declared = slices.Concat(declared, metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
 	if b.Remote.URL != "" {

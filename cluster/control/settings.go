@@ -44,7 +44,7 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 		if key := configs.DefaultBatchValidation; after[key] == "header" && before[key] != "header" && image.KServerVersion() < 1 {
 			return controller.ErrBatchValidationLevel
 		}
-		if err := controller.CheckWriteCaching(image, configs.DefaultWriteCaching, before, after); err != nil {
+		if err := controller.CheckDeclared(image, before, after); err != nil {
 			return err
 		}
 		if err := policy.CheckLevel(image, after); err != nil {
@@ -89,7 +89,7 @@ func (r settingRules) checkTopicSettings(image *metadata.MetadataImage, name str
 	if err := controller.CheckBatchValidation(image, after); err != nil {
 		return err
 	}
-	if err := controller.CheckWriteCaching(image, configs.WriteCaching, before, after); err != nil {
+	if err := controller.CheckDeclared(image, before, after); err != nil {
 		return err
 	}
 	if err := controller.CheckSchemaSettings(image, name, after); err != nil {

@@ -132,11 +132,8 @@ func (b *Broker) InDoubt() bool {
 // DeclareWriteCaching returns the feature range that declares that the broker obeys write.caching.
 func DeclareWriteCaching() FeatureRange { return Declare(writeCachingKey, 1) }
 
-// KnowsWriteCaching reports whether the broker has declared that.
-func (b *Broker) KnowsWriteCaching() bool {
-	_, ok := b.Declared(writeCachingKey)
-	return ok
-}
+// DeclareLeaderRacks returns the feature range that declares that the broker's release obeys LeaderRacksKey.
+func DeclareLeaderRacks() FeatureRange { return Declare(LeaderRacksKey, 1) }
 
 // DeclareUnsynced returns the feature range that declares that the broker's followers may fetch while they sync.
 func DeclareUnsynced() FeatureRange { return Declare(unsyncedKey, 1) }

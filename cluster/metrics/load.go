@@ -11,6 +11,8 @@ import (
 	"kserver/protocol/operations"
 )
 
+var rackNames = [handlers.Distances]string{handlers.UnknownRack: "unknown", handlers.SameRack: "same", handlers.OtherRack: "other"}
+
 // load registers the metrics that say where the time of producers goes, and who causes the load.
 func (c *catalogue) load(src *Sources) {
 	stages := c.counter("request_produce_stage_seconds_total", "Time of Produce requests, estimated from a sample, by stage: "+
@@ -23,7 +25,13 @@ func (c *catalogue) load(src *Sources) {
 	in := c.counter("user_received_bytes_total", "Bytes of a user's requests, without replication."+others, "user")
 	out := c.counter("user_sent_bytes_total", "Bytes of the responses to a user, without replication."+others, "user")
 	throttled := c.counter("user_throttle_seconds_total", "Time for which quotas have paused a user's connections."+others, "user")
+	racks := c.counter("rack_sent_bytes_total", "Record bytes that this broker has sent to followers and to consumers, by their rack: "+
+		"same, other, or unknown if the broker has no broker.rack or the receiver names none, as share consumers never do.", "to", "rack")
 	c.section(func(s *sink) {
+		for d, name := range rackNames {
+			s.count(racks, src.Requests.Racks.Followers[d].Load(), "follower", name)
+			s.count(racks, src.Requests.Racks.Consumers[d].Load(), "consumer", name)
+		}
 		t := src.Requests.ProduceTimes()
 		s.put(stages, t.Queue.Seconds(), "queue")
 		s.put(stages, t.Local.Seconds(), "local")
@@ -81,6 +89,7 @@ func (l *loadRecorder) add(last, next *Counters, now time.Time) *operations.Usag
 			after.bytesIn, after.bytesOut = after.bytesIn+in, after.bytesOut+out
 			partitions = append(partitions, operations.PartitionLoad{
 				Topic: id.Topic, Partition: id.Partition, Broker: l.broker, Traffic: traffic(in, out, now.Sub(before.at)),
+				BytesOutInRack: traffic(0, min(total.OutInRack-earlier.OutInRack, out), now.Sub(before.at)).BytesOut,
 			})
 		}
 	}

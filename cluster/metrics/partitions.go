@@ -29,11 +29,11 @@ const (
 var problemNames = [problems]string{"offline", "under_min_isr", "under_replicated", "not_preferred_leader"}
 
 // problemsOf returns the problems of a partition according to the cluster metadata.
-func problemsOf(p *metadata.Partition, minISR int) (found [problems]bool) {
+func problemsOf(p *metadata.Partition, minISR int, preferred []int32) (found [problems]bool) {
 	found[offline] = p.Leader == metadata.NoLeader
 	found[underMinISR] = len(p.ISR) < min(minISR, p.Factor())
 	found[underReplicated] = len(p.ISR) < p.Factor()
-	found[notPreferred] = !found[offline] && len(p.Replicas) > 0 && p.Leader != p.Replicas[0]
+	found[notPreferred] = !found[offline] && len(preferred) > 0 && p.Leader != preferred[0]
 	return found
 }
 
@@ -85,7 +85,7 @@ func (c *catalogue) partitions(src *Sources) {
 				if len(p.Replicas) == 1 && brokers > 1 {
 					singles++
 				}
-				for i, is := range problemsOf(p, minISR) {
+				for i, is := range problemsOf(p, minISR, image.PreferredLeaders(p, metadata.LeaderRacks(t.Configs))) {
 					if is {
 						counts[i]++
 					}

@@ -15,11 +15,15 @@ const MaxNamedTopics = 1000
 
 // traffic counts what clients wrote to and read from a partition.
 type traffic struct {
-	bytesIn, messagesIn, bytesOut atomic.Int64
+	bytesIn, messagesIn, bytesOut, bytesOutInRack atomic.Int64
 }
 
-// Sent counts the bytes of this partition in a response to a consumer.
-func (p *Partition) Sent(bytes int) {
+// Sent counts the bytes of this partition in a response to a consumer. inRack says that the consumer reads
+// in this broker's rack whichever replica leads.
+func (p *Partition) Sent(bytes int, inRack bool) {
+	if inRack {
+		p.traffic.bytesOutInRack.Add(int64(bytes))
+	}
 	p.traffic.bytesOut.Add(int64(bytes))
 	p.m.timings.sent.Add(int64(bytes))
 }
@@ -68,14 +72,14 @@ func (m *Manager) Traffic() []Traffic {
 	return out
 }
 
-// Bytes counts the record bytes that clients wrote to and read from a replica.
-type Bytes struct{ In, Out int64 }
+// Bytes counts the record bytes that clients wrote to and read from a replica. OutInRack is a part of Out; see Sent.
+type Bytes struct{ In, Out, OutInRack int64 }
 
 // PartitionBytes returns the counts of the replicas that clients have used.
 func (m *Manager) PartitionBytes() map[engine.TopicPartition]Bytes {
 	used := make(map[engine.TopicPartition]Bytes)
 	for p := range m.hosted {
-		if b := (Bytes{p.traffic.bytesIn.Load(), p.traffic.bytesOut.Load()}); b != (Bytes{}) {
+		if b := (Bytes{p.traffic.bytesIn.Load(), p.traffic.bytesOut.Load(), p.traffic.bytesOutInRack.Load()}); b != (Bytes{}) {
 			used[p.TopicPartition()] = b
 		}
 	}

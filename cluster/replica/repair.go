@@ -133,6 +133,7 @@ func (m *Manager) replace(p *Partition, swap func() (*engine.Log, error)) (*Part
 	next.traffic.bytesIn.Store(p.traffic.bytesIn.Load())
 	next.traffic.messagesIn.Store(p.traffic.messagesIn.Load())
 	next.traffic.bytesOut.Store(p.traffic.bytesOut.Load())
+	next.traffic.bytesOutInRack.Store(p.traffic.bytesOutInRack.Load())
 	return next, err
 }
 

@@ -121,9 +121,12 @@ func (w *world) drawAdminRequest() kmsg.Request {
 		return req
 	case 2:
 		return electLeaders(preferredElection, partition{pick(w, name, topicName, txnTopic), w.rand.Int32N(partitions)})
-	default:
-		return alterTopic(name, "retention.ms", fmt.Sprint(w.Now().UnixMilli()))
+	case 3:
+		if w.shape.Racks > 0 {
+			return alterTopic(pick(w, name, topicName), metadata.LeaderRacksKey, pick(w, "", "rack0", "rack1,rack2"))
+		}
 	}
+	return alterTopic(name, "retention.ms", fmt.Sprint(w.Now().UnixMilli()))
 }
 
 func (w *world) drawScratchTopic(name string) kmsg.CreateTopicsRequestTopic {

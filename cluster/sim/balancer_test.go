@@ -1,8 +1,12 @@
 package sim
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	"kserver/cluster/metadata"
 )
 
 // TestBalancerGrowsAndHeals: with dedicated controllers and ACLs, and under load, three brokers grow to five,
@@ -84,5 +88,36 @@ func TestMoveKeepsPartitionWritable(t *testing.T) {
 	})
 	if r.Err != nil {
 		t.Error(r.Err)
+	}
+}
+
+// TestLeaderMovesKeepAcksOne: with lagging followers, leaders move into their preferred rack, and then spread over two racks.
+func TestLeaderMovesKeepAcksOne(t *testing.T) {
+	t.Parallel()
+	r := simulate(Config{}, func(w *world) {
+		s := plainShape(3)
+		s.Roles, s.Balances, s.Racks = layout(1, 0, 3), true, 3
+		w.begin(s)
+		w.createTopic(newTopic(topicName, 6, 3))
+		w.produce(partition{topicName, partitions}, true)
+		w.keepsAcksOne(func() {
+			w.delayFetches(50 * time.Millisecond)
+			for _, want := range []struct{ racks, leaders string }{{"rack0", "map[3:6]"}, {"rack1,rack2", "map[2:3 4:3]"}} {
+				w.operator.order(alterTopic(topicName, metadata.LeaderRacksKey, want.racks))
+				w.expect("the leaders do not move", func() string {
+					leaders := map[int32]int{}
+					for _, p := range partitionsOf(w.checks.newest) {
+						leaders[p.Leader]++
+					}
+					return strings.TrimPrefix(fmt.Sprint(leaders), want.leaders)
+				})
+			}
+			w.heal()
+		})
+		w.healing = true
+		w.expect("clients do not finish", w.waitingClients)
+	})
+	if r.Err != nil || r.Acked == 0 || r.Losses > 0 {
+		t.Errorf("%+v", r)
 	}
 }

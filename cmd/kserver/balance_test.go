@@ -27,11 +27,14 @@ func TestBalance(t *testing.T) {
 		t.Fatal(r, err)
 	}
 	c.start(2, "broker")
-	c.says("balancer: off. balancer.enable is false, so the balancer only reports its plan.\n2 moves planned\n  replicas of t/",
+	c.says("balancer: off. balancer.enable is false, so the balancer only reports its plan.\n1 move planned\n  replicas of t/",
 		words("cluster balance --dry-run")...)
 	c.says("until you give --unpin\n  pinned: 2 partitions\n", words("cluster balance --dry-run")...)
 	c.says("the balancer has nothing left to move\n", words("cluster balance")...)
-	c.has("t", 2, 2)
+	c.eventually("each broker leads one partition", func(m kadm.Metadata) bool {
+		p := m.Topics["t"].Partitions
+		return p[0].Leader == 2 && p[1].Leader == 1
+	})
 	c.has("pinned", 1, 1)
 	if records, _ := c.run(exitOK, words("consume t --exit-at-end")...); len(strings.Fields(records)) != 3 {
 		t.Errorf("after the move, the topic has %q", records)
@@ -58,7 +61,7 @@ func TestBalance(t *testing.T) {
 
 	c.kill(2)
 	stdout, stderr := c.run(client.ExitFailed, words("cluster balance")...)
-	if !strings.Contains(stdout, "t/0: broker 2 is gone, but the partition has no leader") || !strings.Contains(stderr, "2 partitions cannot move") {
+	if !strings.Contains(stdout, "t/0: broker 2 is gone, but the partition has no leader") || !strings.Contains(stderr, "1 partition cannot move") {
 		t.Errorf("%q %q", stdout, stderr)
 	}
 }

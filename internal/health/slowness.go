@@ -161,8 +161,8 @@ func judgeSkew(brokers []operations.BrokerLoad) string {
 	}
 	for _, b := range brokers {
 		if share := b.Traffic.Bytes() / total; share >= skewedShare {
-			return fmt.Sprintf("the load is uneven: broker %d takes %.0f %% of the clients' bytes, "+
-				"and the balancer does not consider traffic", b.Broker, 100*share)
+			return fmt.Sprintf("the load is uneven: broker %d takes %.0f %% of the clients' bytes; "+
+				"kserver cluster balance --traffic can move leaders away from it", b.Broker, 100*share)
 		}
 	}
 	return ""

@@ -10,7 +10,7 @@
 //  2. The replicas of a partition are spread over the racks as evenly as the racks' sizes allow (KIP-36).
 //     A broker without a rack shares a rack with no other, so the first broker that gets one is not preferred.
 //  3. Active brokers are preferred to fenced ones. The first replica, which is the preferred leader, is
-//     put on a fenced broker only if there is no other.
+//     put on a fenced broker only if there is no other, and on a Preferred one if there is any.
 //  4. The leaders and the replicas of the topic are spread evenly over the brokers. So are the second
 //     replicas of the partitions that one broker leads, because they take over when it fails.
 //  5. The same holds for the whole cluster, which matters for topics with few partitions.

@@ -7,6 +7,8 @@ type Broker struct {
 	ID    int32
 	Rack  string // empty for none
 	State State
+	// Preferred brokers get the first replica of a partition, which is to lead it, before other active brokers.
+	Preferred bool
 }
 
 // State says whether a broker gets new replicas and keeps its old ones.
@@ -176,7 +178,7 @@ func (p *placer) set(r row, at int, n *node) {
 }
 
 // score ranks a choice. Scores are compared element by element.
-type score [6]int
+type score [7]int
 
 func (s score) less(other score) bool { return slices.Compare(s[:], other[:]) < 0 }
 
@@ -212,7 +214,7 @@ func (p *placer) cost(r row, at int, n *node) score {
 	inRack, fenced := p.inRack[n.rack], oneIf(n.State == Fenced)
 	switch {
 	case at == 0:
-		return score{fenced, inRack, n.leaders, n.replicas, n.clusterLeaders, n.clusterReplicas}
+		return score{fenced, inRack, oneIf(!n.Preferred), n.leaders, n.replicas, n.clusterLeaders, n.clusterReplicas}
 	case at == 1 && r[0].node != nil:
 		s := succession{r[0].node.ID, n.ID}
 		return score{inRack, fenced, p.successors[s], n.replicas, p.cluster.successors[s], n.clusterReplicas}

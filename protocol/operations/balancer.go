@@ -9,6 +9,10 @@ type Balancer struct {
 	Plan List[Move] `json:"plan"`
 	// PlanBytes is how much all moves of the plan copy.
 	PlanBytes int64 `json:"plan_bytes"`
+	// OnRequest is the plan that the action BalanceOnce would carry out instead, and OnRequestBytes how much it copies.
+	// It is empty unless some topics are spread unevenly, and the balancer does not change that by itself.
+	OnRequest      List[Move] `json:"on_request,omitzero"`
+	OnRequestBytes int64      `json:"on_request_bytes,omitempty"`
 	// Outdated is true if the cluster has changed since the plan was made, or a change is not committed yet.
 	Outdated bool `json:"outdated,omitempty"`
 	// Copying is the number of the balancer's moves that are copying data.
@@ -19,6 +23,8 @@ type Balancer struct {
 	Stuck List[Stuck] `json:"stuck"`
 	// Pinned lists the topics with partitions that an operator has assigned.
 	Pinned List[PinnedTopic] `json:"pinned"`
+	// Held lists the topics whose leaders were chosen by the action EvenTraffic.
+	Held List[PinnedTopic] `json:"held,omitzero"`
 }
 
 // PinnedTopic is a topic with partitions that the balancer moves only away from brokers that are gone or draining.
@@ -34,6 +40,10 @@ type AlterBalancer struct {
 	Action BalancerAction `json:"action"`
 	// Topics is for the action Unpin.
 	Topics []string `json:"topics,omitempty"`
+	// Measurement is for the action EvenTraffic.
+	Measurement *Measurement `json:"measurement,omitempty"`
+	// ValidateOnly changes nothing.
+	ValidateOnly bool `json:"validate_only,omitempty"`
 }
 
 // BalancerAction is an order to the balancer.
@@ -45,8 +55,10 @@ const (
 	BalanceOnce BalancerAction = "balance-once"
 	// StopBalancing ends BalanceOnce early. The moves in progress complete.
 	StopBalancing BalancerAction = "stop"
-	// Unpin lets the balancer move all partitions of some topics again.
+	// Unpin lets the balancer move all partitions and leaders of some topics again.
 	Unpin BalancerAction = "unpin"
+	// EvenTraffic changes preferred leaders to relieve the busiest broker. The response is a TrafficPlan.
+	EvenTraffic BalancerAction = "even-traffic"
 )
 
 // BalancerState summarizes the balancer in one word.

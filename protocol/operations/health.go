@@ -18,9 +18,22 @@ type Health struct {
 	Offline         List[Partition] `json:"offline"`
 	UnderMinISR     List[Partition] `json:"under_min_isr"`
 	UnderReplicated List[Partition] `json:"under_replicated"`
+	// UnmetRacks has the details of the warning about leader.preferred.racks.
+	UnmetRacks List[UnmetRacks] `json:"unmet_racks,omitzero"`
 	// Backup is nil if no broker has an object store, or the status is reduced.
 	Backup *Backup `json:"backup,omitempty"`
 }
+
+// UnmetRacks is a topic whose leader.preferred.racks cannot be obeyed in full.
+type UnmetRacks struct {
+	Topic string `json:"topic"`
+	// Unknown lists the first racks that no broker has.
+	Unknown []string `json:"unknown,omitzero"`
+	// Partitions counts those without a replica in the racks.
+	Partitions int `json:"partitions"`
+}
+
+func (u UnmetRacks) topic() string { return u.Topic }
 
 // Node is a broker, a controller, or both.
 type Node struct {

@@ -60,6 +60,8 @@ type PartitionLoad struct {
 	Partition int32 `json:"partition"`
 	Broker    int32 `json:"broker"`
 	Traffic
+	// BytesOutInRack is the part of BytesOut for consumers that read in this broker's rack whichever replica leads.
+	BytesOutInRack float64 `json:"bytes_out_in_rack_per_second,omitempty"`
 }
 
 // UserTotals is the size of a user's requests and responses, and the time that its connections were throttled.

@@ -22,6 +22,9 @@ func (s *Status) Restrict(visible func(topic string) bool) {
 	restrict(&s.Balancer.Plan, visible)
 	restrict(&s.Balancer.Stuck, visible)
 	restrict(&s.Balancer.Pinned, visible)
+	restrict(&s.Balancer.OnRequest, visible)
+	restrict(&s.Balancer.Held, visible)
+	restrict(&s.Health.UnmetRacks, visible)
 	restrict(&s.Moves, visible)
 	restrict(&s.Repairs, visible)
 	if b := s.Health.Backup; b != nil {

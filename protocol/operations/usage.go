@@ -52,7 +52,9 @@ type UsageRow struct {
 
 	BytesIn  float64 `json:"bytes_in_per_second"`
 	BytesOut float64 `json:"bytes_out_per_second"`
-	Requests float64 `json:"requests_per_second"`
+	// BytesOutNoRack is the part of a topic's BytesOut that a broker with a rack sent to consumers without client.rack.
+	BytesOutNoRack float64 `json:"bytes_out_without_rack_per_second,omitempty"`
+	Requests       float64 `json:"requests_per_second"`
 	// Errors counts the requests that got at least one error code.
 	Errors float64 `json:"errors_per_second"`
 	// Throttled is the throttle time that quotas imposed. It is 1000 while the client waits.

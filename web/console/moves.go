@@ -9,7 +9,7 @@ type movesPage struct {
 	Repairing       *excerpt[operations.Repair]
 	Moving, Planned *excerpt[operations.Move]
 	Stuck           *excerpt[operations.Stuck]
-	Pinned          *excerpt[operations.PinnedTopic]
+	Pinned, Held    *excerpt[operations.PinnedTopic]
 	Directories     *excerpt[dirMove]
 }
 
@@ -31,6 +31,7 @@ func newMovesPage(s status, disks *storage) movesPage {
 	page := movesPage{
 		status: s, Repairing: newExcerpt(s.Repairs), Moving: newExcerpt(s.Moves),
 		Planned: newExcerpt(s.Balancer.Plan), Stuck: newExcerpt(s.Balancer.Stuck), Pinned: newExcerpt(s.Balancer.Pinned),
+		Held: newExcerpt(s.Balancer.Held),
 	}
 	if disks != nil {
 		page.Directories = newExcerpt(disks.Moves)

@@ -391,6 +391,7 @@ func (f *delayedFetch) replyData(included []int) {
 		included = included[n:]
 	}
 	*w.buf = w.enc.End(b, endpoints(f.b, r.Client.Listener, w.leaders))
+	f.countSent(w.sent)
 	f.release()
 	f.markReusable()
 	r.sendBuffer(w.buf)
@@ -402,6 +403,7 @@ type fetchWriter struct {
 	buf     *[]byte
 	enc     protocol.FetchEncoder
 	leaders []int32 // nodes named in leader hints
+	sent    int     // record bytes
 }
 
 // partition appends partition i to b. If the partition has records, it writes b and the file range to
@@ -440,8 +442,8 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 		return w.enc.PartitionTail(w.enc.PartitionHead(b, &p, 0), &p)
 	}
 	n := res.Range.Len()
-	if req.Isolation != replica.ReadLogEnd {
-		f.parts[i].Sent(n)
+	if w.sent += n; req.Isolation != replica.ReadLogEnd {
+		f.parts[i].Sent(n, f.staysInRack())
 	}
 	r.w.Write(w.enc.PartitionHead(b, &p, n))
 	r.w.File(res.Range)

@@ -75,8 +75,10 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 		e.Resource = clipped(fmt.Sprint(change.Node, " ", change.State))
 	}
 	if req, ok := req.(*protocol.AlterBalancerRequest); ok {
-		var order operations.AlterBalancer
-		_ = decodeArguments(req.Arguments, &order) // the handler reports the error
+		order, _ := balancerOrder(req) // the handler reports the error
+		if order.ValidateOnly {
+			return
+		}
 		e.Resource = clipped(strings.Join(append([]string{string(order.Action)}, order.Topics...), " "))
 	}
 	if req, ok := req.(*protocol.RestoreRequest); ok {

@@ -25,6 +25,8 @@ type Metrics struct {
 	FetchesExpired atomic.Int64
 	// Users holds the load of each user.
 	Users usage.Users
+	// Racks counts the record bytes in responses to fetches.
+	Racks RackTraffic
 
 	mu     sync.Mutex
 	shards []*RequestTimes

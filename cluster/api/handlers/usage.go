@@ -12,21 +12,23 @@ import (
 
 // CountUsage counts a request that has ended, with the sizes of its frames. closed means that it ends
 // its connection with an error. Loop only; package front calls it.
-func (r *Request) CountUsage(in, out int, closed bool) { r.countUsage("", in, out, r.failed || closed) }
+func (r *Request) CountUsage(in, out int, closed bool) {
+	r.countUsage("", usage.Counts{BytesIn: int64(in), BytesOut: int64(out)}, r.failed || closed)
+}
 
 // countTopic counts the request for a topic, with the bytes of its records. Call it once the throttle
 // time is known. Loop only.
-func (r *Request) countTopic(topic string, in, out int, failed bool) {
+func (r *Request) countTopic(topic string, bytes usage.Counts, failed bool) {
 	if topic != "" && (!failed || protocol.ValidateTopicName(topic) == nil) { // an unknown topic id has no name
-		r.countUsage(topic, in, out, failed)
+		r.countUsage(topic, bytes, failed)
 	}
 }
 
-func (r *Request) countUsage(topic string, in, out int, failed bool) {
+func (r *Request) countUsage(topic string, counts usage.Counts, failed bool) {
 	if r.use.exempt {
 		return
 	}
-	counts := usage.Counts{BytesIn: int64(in), BytesOut: int64(out), Requests: 1, Throttled: r.use.pause}
+	counts.Requests, counts.Throttled = 1, r.use.pause
 	if failed {
 		counts.Errors = 1
 	}
@@ -57,7 +59,7 @@ func (d *delayedProduce) countTopics() {
 			bytes += len(d.req.Topics[i].Partitions[j].Records)
 			failed = failed || t.Partitions[j].ErrorCode != 0
 		}
-		d.r.countTopic(t.Topic, bytes, 0, failed)
+		d.r.countTopic(t.Topic, usage.Counts{BytesIn: int64(bytes)}, failed)
 	}
 }
 
@@ -76,10 +78,14 @@ func (f *delayedFetch) countTopics(sent bool) {
 		if bytes == 0 && !failed || i+1 < len(f.results) && parts[i+1].SameTopic(&parts[i].Key) {
 			continue
 		}
-		if !sent {
-			bytes = 0
+		var counts usage.Counts
+		if sent {
+			counts.BytesOut = int64(bytes)
 		}
-		f.r.countTopic(f.b.topicName(parts[i].Topic, parts[i].ID), 0, bytes, failed)
+		if f.lacksRack() {
+			counts.BytesOutNoRack = counts.BytesOut
+		}
+		f.r.countTopic(f.b.topicName(parts[i].Topic, parts[i].ID), counts, failed)
 		bytes, failed = 0, false
 	}
 }
@@ -92,10 +98,11 @@ func (a *shareFetchResponse) countTopics(b *Broker, r *Request) {
 			p := &t.partitions[j]
 			if failed = failed || p.err != nil; p.records != nil {
 				bytes += p.records.Len()
+				b.countShared(t.id, p.index, p.records.Len())
 			}
 		}
 		if bytes > 0 || failed {
-			r.countTopic(b.topicName("", t.id), 0, bytes, failed)
+			r.countTopic(b.topicName("", t.id), usage.Counts{BytesOut: int64(bytes)}, failed)
 		}
 	}
 }

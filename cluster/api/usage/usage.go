@@ -34,9 +34,9 @@ type Client struct {
 
 // Counts is an amount of load. See operations.UsageRow.
 type Counts struct {
-	BytesIn, BytesOut int64
-	Requests, Errors  int32
-	Throttled         time.Duration
+	BytesIn, BytesOut, BytesOutNoRack int64
+	Requests, Errors                  int32
+	Throttled                         time.Duration
 }
 
 func (c *Counts) weight() uint64 {
@@ -46,6 +46,7 @@ func (c *Counts) weight() uint64 {
 func (c *Counts) add(d Counts) {
 	c.BytesIn += d.BytesIn
 	c.BytesOut += d.BytesOut
+	c.BytesOutNoRack += d.BytesOutNoRack
 	c.Requests += d.Requests
 	c.Errors += d.Errors
 	c.Throttled += d.Throttled
@@ -79,7 +80,7 @@ func (w *window) rates(now int64) (r operations.UsageRow, ok bool) {
 	}
 	return operations.UsageRow{
 		BytesIn: float64(c.BytesIn) / n, BytesOut: float64(c.BytesOut) / n, Requests: float64(c.Requests) / n,
-		Errors: float64(c.Errors) / n, Throttled: c.Throttled.Seconds() * 1000 / n,
+		Errors: float64(c.Errors) / n, Throttled: c.Throttled.Seconds() * 1000 / n, BytesOutNoRack: float64(c.BytesOutNoRack) / n,
 	}, c != Counts{}
 }
 

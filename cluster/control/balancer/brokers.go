@@ -45,8 +45,10 @@ type situation struct {
 	// enabled is true if the balancer may move replicas for any reason. once is true if it is enabled until
 	// the cluster is balanced. Otherwise it only empties draining brokers.
 	enabled, once bool
-	brokers       []planner.Broker // by id, without disks
-	down          []int32
+	// spread is true if the balancer copies replicas to spread each topic.
+	spread  bool
+	brokers []planner.Broker // by id, without disks
+	down    []int32
 	// dirs counts the online log directories of each of brokers, so that the failure of one outdates the plan.
 	dirs []int
 	// disksLost lists the brokers whose offline log directories have had their time to return.
@@ -90,6 +92,7 @@ func (b *Balancer) observeBrokers() {
 	image, now := b.cfg.Draft(), b.cfg.Now()
 	notes := image.BalancerNotes()
 	s := situation{settings: b.cfg.Settings(), once: notes.Has(noteOnce), sized: true}
+	s.spread = s.once || notes.Has(noteSpread)
 	s.enabled = image.KServerVersion() >= 1 &&
 		(s.once || s.settings.Enable == "true" || s.settings.Enable == "auto" && notes.Has(noteOnByDefault))
 

@@ -6,5 +6,5 @@
 //  4. asks for a new plan, if anything has changed (plan.go).
 //
 // Only step 4 visits every partition, and it runs on Config.Planner. What must outlast a controller's term
-// is in the metadata (notes.go). The next controller starts all delays again.
+// is in the metadata (notes.go, spread.go, traffic.go). The next controller starts all delays again.
 package balancer

@@ -47,6 +47,7 @@ func (b *Balancer) updateNotes(changes *elect.Plan) (records []metadata.Record) 
 	if b.plan == nil || image.KServerVersion() < 1 { // only a plan finds the unregistered brokers that have replicas
 		return records
 	}
+	records = append(records, b.updateSpread(image)...)
 	gone := map[string]bool{}
 	for _, id := range b.situation.down {
 		if name := metadata.GoneNote(id); b.brokers[id].gone {

@@ -77,6 +77,9 @@ func evacuates(r planner.Reason) bool {
 	return r == planner.BrokerGone || r == planner.BrokerDraining || r == planner.DiskLost || r == planner.OutOfSpace
 }
 
+// reorders reports whether the move copies nothing.
+func (m *move) reorders() bool { return len(m.added) == 0 }
+
 // inPlace reports whether the move creates a replica again in another log directory of its broker.
 func (m *move) inPlace() bool { return m.reason == planner.DiskLost && slices.Equal(m.from, m.to) }
 
@@ -99,21 +102,28 @@ func (s *survey) plan() *plan {
 		newlyStuck: map[string]*operations.List[operations.Partition]{},
 	}
 	cluster, ids := s.describe(p)
-	result := s.solve(cluster, p)
 	name := func(i int) operations.Partition {
 		return operations.Partition{Topic: cluster.Partitions[i].Topic, Index: ids[i].Index}
 	}
-	var group []move
-	for i, planned := range slices.Concat(result.Moves, result.Later) {
-		m := s.newMove(ids[planned.Partition], &planned)
-		bytes := cluster.Partitions[planned.Partition].Bytes * int64(len(m.added))
-		p.report.PlanBytes += bytes
-		p.report.Plan.Add(operations.Move{
-			Partition: name(planned.Partition), From: m.from, To: m.to, Reason: string(m.reason), Progress: operations.Progress{TotalBytes: bytes},
-		})
-		if i >= len(result.Moves) {
-			continue
+	list := func(result planner.Result) (moves operations.List[operations.Move], total int64) {
+		for _, m := range slices.Concat(result.Moves, result.Later) {
+			bytes := cluster.Partitions[m.Partition].Bytes * int64(len(m.Copies))
+			total += bytes
+			moves.Add(operations.Move{
+				Partition: name(m.Partition), From: m.From, To: m.To, Reason: string(m.Reason), Progress: operations.Progress{TotalBytes: bytes},
+			})
 		}
+		return moves, total
+	}
+	result := s.solve(cluster, p, true)
+	if !s.spread && result.Any(func(m planner.Move) bool { return m.Reason == planner.SpreadTopic }) {
+		p.report.OnRequest, p.report.OnRequestBytes = list(result)
+		result = s.solve(cluster, p, false)
+	}
+	p.report.Plan, p.report.PlanBytes = list(result)
+	var group []move
+	for _, planned := range result.Moves {
+		m := s.newMove(ids[planned.Partition], &planned)
 		if group = append(group, m); !planned.Paired {
 			p.queue, group = append(p.queue, group), nil
 		}
@@ -140,13 +150,17 @@ func (s *survey) describe(p *plan) (cluster planner.Cluster, ids []metadata.Part
 		cluster.Brokers[i].Dirs = dirs[b.ID]
 	}
 	for t := range s.image.Topics() {
-		notes := s.image.TopicNotes(t)
+		notes, leaderRacks := s.image.TopicNotes(t), metadata.LeaderRacks(t.Configs)
+		held := notes.Has(noteHeld)
+		if held {
+			p.report.Held.Add(operations.PinnedTopic{Topic: t.Name, Partitions: len(t.Partitions)})
+		}
 		if n := pinsOf(s.image, t).count(); n > 0 {
 			p.report.Pinned.Add(operations.PinnedTopic{Topic: t.Name, Partitions: n})
 		}
 		for i, part := range t.Partitions {
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}
-			in := planner.Partition{Topic: t.Name, Replicas: part.Replicas, Bytes: SizeOf(s.usage, id, part)}
+			in := planner.Partition{Topic: t.Name, Replicas: part.Replicas, Bytes: SizeOf(s.usage, id, part), LeaderRacks: leaderRacks, Held: held}
 			in.Peak, in.Pin = p.peaks.add(id, in.Bytes, &before), s.pinOf(t, notes, id.Index)
 			if part.Reassigning() {
 				in.Replicas, in.Moving = part.Target(), !s.blocked(s.image, part)
@@ -200,7 +214,7 @@ func (p *plan) noteReplicas(image *metadata.MetadataImage, part *metadata.Partit
 }
 
 // solve calls the planner with the right tolerance, and chooses the tolerance of the next plan.
-func (s *survey) solve(cluster planner.Cluster, p *plan) planner.Result {
+func (s *survey) solve(cluster planner.Cluster, p *plan, spreadTopics bool) planner.Result {
 	// While the balancer is off, the moves that empty a draining broker must not also replace one that is gone,
 	// or a failed disk.
 	if !s.enabled && slices.ContainsFunc(s.brokers, func(b planner.Broker) bool { return b.State == planner.Draining && p.holders[b.ID] }) {
@@ -214,16 +228,16 @@ func (s *survey) solve(cluster planner.Cluster, p *plan) planner.Result {
 		}
 	}
 	within := func(t tolerance) (result planner.Result, copies bool) {
-		o := planner.Options{MaxDiskPercent: s.settings.MaxDiskPercent}
+		o := planner.Options{MaxDiskPercent: s.settings.MaxDiskPercent, SpreadTopics: spreadTopics}
 		if s.sized {
 			o.TolerancePercent, o.ToleranceBytes = t.percent, t.bytes
 		}
 		result = planner.Plan(cluster, o)
-		copiesData := func(m planner.Move) bool { return m.Reason != planner.EvenLeaders }
-		return result, p.copying || slices.ContainsFunc(result.Moves, copiesData) || slices.ContainsFunc(result.Later, copiesData)
+		return result, p.copying || result.Any(func(m planner.Move) bool { return len(m.Copies) > 0 })
 	}
 	if s.previous == nil || !s.previous.narrow {
 		if result, copies := within(wide); !copies {
+			p.narrow = false
 			return result
 		}
 	}

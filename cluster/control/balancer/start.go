@@ -39,7 +39,7 @@ func (b *Balancer) startMoves(changes *elect.Plan) (records []metadata.Record) {
 		}
 		for _, m := range group {
 			t, part := image.Partition(m.PartitionID)
-			if started++; m.reason == planner.EvenLeaders {
+			if started++; m.reorders() {
 				reordered++
 			} else {
 				b.cfg.Logger.Info("moving a partition", "topic", t.Name, "partition", m.Index, "from", m.from, "to", m.to, "reason", m.reason)
@@ -88,7 +88,7 @@ func countCopies(copies map[int32]int, leader int32, targets []int32) {
 
 // mustWait reports whether a move is postponed, or one of its brokers has too many copies in progress.
 func (b *Balancer) mustWait(image *metadata.MetadataImage, m *move, copies map[int32]int) bool {
-	if m.reason == planner.EvenLeaders {
+	if m.reorders() {
 		return false
 	}
 	busy := func(id int32) bool { return copies[id] >= b.situation.settings.MaxMoves }
@@ -107,6 +107,8 @@ func (b *Balancer) outdated(image *metadata.MetadataImage, m *move) bool {
 	case p == nil || p.Leader == metadata.NoLeader || !slices.Equal(p.Target(), m.from):
 		return true
 	case m.inPlace() && (p.Leader == m.added[0] || !onFailedDisk(image, p, slices.Index(p.Replicas, m.added[0]))):
+		return true
+	case m.reason == planner.EvenLeaders && image.TopicNotes(t).Has(noteHeld):
 		return true
 	case evacuates(m.reason):
 		return !b.situation.blocked(image, p) && p.Reassigning()

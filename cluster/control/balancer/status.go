@@ -21,6 +21,7 @@ func (b *Balancer) Describe() operations.Balancer {
 	b.observeBrokers()
 	s := b.status()
 	s.Plan.Items, s.Stuck.Items, s.Pinned.Items = slices.Clone(s.Plan.Items), slices.Clone(s.Stuck.Items), slices.Clone(s.Pinned.Items)
+	s.OnRequest.Items, s.Held.Items = slices.Clone(s.OnRequest.Items), slices.Clone(s.Held.Items)
 	return s
 }
 
@@ -79,6 +80,9 @@ func (b *Balancer) summarize(s *operations.Balancer, unplanned bool) (state oper
 		}) {
 			return operations.BalancerBalanced, fmt.Sprintf("Broker %d gets no replicas, because its disks are too full.", broker.ID)
 		}
+	}
+	if s.OnRequest.Total > 0 {
+		return operations.BalancerBalanced, "Some topics are spread unevenly. kserver cluster balance copies replicas to spread them."
 	}
 	return operations.BalancerBalanced, ""
 }

@@ -118,8 +118,9 @@ func (s *stage) up(id int32) {
 	for i := 1; i < len(s.disks[id]); i++ {
 		req.LogDirs = append(req.LogDirs, stageDir(id, i))
 	}
-	rates := metadata.DeclareMoveRates()
-	req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: rates.Name, MaxSupportedVersion: rates.Max})
+	for _, f := range []metadata.FeatureRange{metadata.DeclareMoveRates(), metadata.DeclareLeaderRacks()} {
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MaxSupportedVersion: f.Max})
+	}
 	if rack, ok := s.racks[id]; ok {
 		req.Rack = &rack
 	}
@@ -253,7 +254,7 @@ func (s *stage) skewed(name string, partitions int32, brokers ...int32) {
 }
 
 func (s *stage) order(action operations.BalancerAction, topics ...string) (err *protocol.Error) {
-	s.AlterBalancer(time.Minute, operations.AlterBalancer{Action: action, Topics: topics}, func(e *protocol.Error) { err = e })
+	s.AlterBalancer(time.Minute, operations.AlterBalancer{Action: action, Topics: topics}, func(o BalancerOutcome) { err = o.Err })
 	s.drain()
 	return err
 }
@@ -449,7 +450,7 @@ func TestBalancerLeavesAssignedAndExcludedAlone(t *testing.T) {
 	if err := s.order(operations.Unpin, "created"); err != nil {
 		t.Fatal(err)
 	}
-	if s.run(2 * time.Minute); strings.Contains(s.layout("created"), "1") {
+	if s.run(2 * time.Minute); strings.Count(s.layout("created"), "1") != 1 {
 		t.Errorf("an unpinned topic is on %s", s.layout("created"))
 	}
 	s.DeleteTopics(time.Minute, []TopicRef{{Name: new("moved")}, {Name: new("grown")}}, nil, func([]DeleteResult) {})

@@ -6,21 +6,25 @@ import (
 	"kserver/protocol"
 )
 
-// checkNewWriteCaching is CheckWriteCaching for the overrides of a new topic.
-func checkNewWriteCaching(image *metadata.MetadataImage, overrides map[string]string) *protocol.Error {
-	return CheckWriteCaching(image, configs.WriteCaching, nil, overrides)
+// declaredSettings pairs the topic and broker settings that earlier releases ignore with what a broker declares if it does not.
+var declaredSettings = []struct{ key, declared string }{
+	{configs.WriteCaching, configs.WriteCaching},
+	{configs.DefaultWriteCaching, configs.WriteCaching},
+	{metadata.LeaderRacksKey, metadata.LeaderRacksKey},
 }
 
-// CheckWriteCaching refuses a new value of key, which is write.caching or its broker default, while a
-// registered broker would ignore it. Such a broker might not sync a topic that asks for it.
-func CheckWriteCaching(image *metadata.MetadataImage, key string, before, after map[string]string) *protocol.Error {
-	if value, set := after[key]; !set || value == before[key] {
-		return nil
-	}
-	for _, b := range image.Brokers() {
-		if !b.KnowsWriteCaching() {
-			return protocol.Errorf(protocol.InvalidConfig,
-				"Broker %d would ignore %s. Upgrade it to this release of kserver first.", b.ID, key)
+// CheckDeclared refuses a new value of a setting while a registered broker would ignore it. Such a broker might not sync
+// a topic that asks for it, or as the controller elect leaders in the wrong racks. before is nil for a new topic.
+func CheckDeclared(image *metadata.MetadataImage, before, after map[string]string) *protocol.Error {
+	for _, s := range declaredSettings {
+		if value, set := after[s.key]; !set || value == before[s.key] {
+			continue
+		}
+		for _, b := range image.Brokers() {
+			if _, obeys := b.Declared(s.declared); !obeys {
+				return protocol.Errorf(protocol.InvalidConfig,
+					"Broker %d would ignore %s. Upgrade it to this release of kserver first.", b.ID, s.key)
+			}
 		}
 	}
 	return nil

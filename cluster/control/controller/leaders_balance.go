@@ -35,14 +35,12 @@ type leaderReturn struct {
 }
 
 // returnLeaders makes preferred replicas the leaders again, once per Config.RebalanceInterval. As in Kafka,
-// it covers all partitions: there is no leader.imbalance.per.broker.percentage threshold.
+// it covers all partitions: there is no leader.imbalance.per.broker.percentage threshold. If these elections
+// are off, leaders still return to the racks that their topic asks for.
 func (c *Controller) returnLeaders() {
-	if c.cfg.RebalanceInterval <= 0 {
-		return
-	}
 	r, now := &c.leaders, c.cfg.Clock.Now()
 	if r.version != c.draft.Version {
-		r.findReady(c.newPlan(), now)
+		r.findReady(c.newPlan(), now, c.cfg.RebalanceInterval > 0)
 	}
 	if r.electing || now.Sub(r.checked) < c.cfg.RebalanceInterval {
 		return
@@ -63,16 +61,23 @@ func (c *Controller) returnLeaders() {
 	}
 }
 
-// findReady updates ready.
-func (r *leaderReturns) findReady(plan *elect.Plan, now time.Time) {
+// findReady updates ready. Unless all is set, it takes only the partitions that are led from outside their preferred racks.
+func (r *leaderReturns) findReady(plan *elect.Plan, now time.Time, all bool) {
 	image, before := plan.Image, r.ready
 	r.ready, r.version = map[metadata.PartitionID]time.Time{}, image.Version
 	for t := range image.Topics() {
+		racks := metadata.LeaderRacks(t.Configs)
+		if !all && racks == nil {
+			continue
+		}
 		for i, p := range t.Partitions {
-			if p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) && p.Leader != metadata.NoLeader {
+			preferred := image.PreferredLeaders(p, racks)
+			inSync := slices.ContainsFunc(preferred, func(id int32) bool { return slices.Contains(p.ISR, id) })
+			if p.Leader == preferred[0] || (!inSync && p.Leader != metadata.NoLeader) {
 				continue
 			}
-			if !plan.PreferredIsReady(t, int32(i)) {
+			outside := image.InRacks(preferred[0], racks) && !image.InRacks(p.Leader, racks)
+			if !(all || outside) || !plan.PreferredIsReady(t, int32(i)) {
 				continue
 			}
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}

@@ -13,7 +13,7 @@ type ElectionType int8
 
 // The kinds of elections.
 const (
-	// ElectPreferred makes the first replica the leader, if it is in sync.
+	// ElectPreferred makes the preferred replica the leader, if it is in sync.
 	ElectPreferred ElectionType = 0
 	// ElectUnclean lets any replica become the leader of a leaderless partition. Records may be lost.
 	ElectUnclean ElectionType = 1

@@ -14,8 +14,9 @@ func (c *Controller) returnLeadership(broker int32) {
 	c.start(&operation{
 		plan: func(plan *elect.Plan) (records []metadata.Record) {
 			for t := range plan.Image.Topics() {
+				racks := metadata.LeaderRacks(t.Configs)
 				for i, p := range t.Partitions {
-					if p.Replicas[0] != broker {
+					if plan.Image.PreferredLeaders(p, racks)[0] != broker {
 						continue
 					}
 					if change, err := plan.Preferred(t, int32(i)); err == nil {

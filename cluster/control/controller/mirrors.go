@@ -138,7 +138,7 @@ func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *me
 		return nil, err
 	}
 	if records = append(records, settings...); int(want.Partitions) > len(t.Partitions) {
-		added, err := pl.add(t.Partitions, int(want.Partitions)-len(t.Partitions), len(t.Partitions[0].Target()))
+		added, err := pl.add(t, int(want.Partitions)-len(t.Partitions), len(t.Partitions[0].Target()))
 		if err != nil {
 			return nil, err
 		}

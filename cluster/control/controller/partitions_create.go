@@ -127,7 +127,7 @@ func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartit
 func placeAddedPartitions(image *metadata.MetadataImage, pl *placer, topic *metadata.Topic, t *NewPartitions, more int) ([]*metadata.Partition, *protocol.Error) {
 	have, factor := len(topic.Partitions), len(topic.Partitions[0].Target())
 	if t.Assignments == nil {
-		return pl.add(topic.Partitions, more, factor)
+		return pl.add(topic, more, factor)
 	}
 	added := make([]*metadata.Partition, 0, more)
 	for i, brokers := range t.Assignments {

@@ -136,9 +136,9 @@ func (pl *placer) candidates(factor int) []placement.Broker {
 	return brokers
 }
 
-// add places count new partitions of a topic, given its existing partitions. The error has Kafka's
+// add places count new partitions of a topic, given its settings and existing partitions. The error has Kafka's
 // message, without the prefix.
-func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*metadata.Partition, *protocol.Error) {
+func (pl *placer) add(t *metadata.Topic, count, factor int) ([]*metadata.Partition, *protocol.Error) {
 	refuse := func(format string, args ...any) ([]*metadata.Partition, *protocol.Error) {
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor, format, args...)
 	}
@@ -160,15 +160,19 @@ func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*met
 		return nil, errTooLarge
 	}
 	pl.added += count * factor
-	topic := make([]placement.Partition, 0, len(existing)+count)
-	for _, p := range existing {
+	topic := make([]placement.Partition, 0, len(t.Partitions)+count)
+	for _, p := range t.Partitions {
 		topic = append(topic, placement.Partition{Replicas: p.Replicas})
 	}
 	for range count {
 		topic = append(topic, placement.Partition{Factor: factor})
 	}
+	brokers, racks := pl.candidates(factor), metadata.LeaderRacks(t.Configs)
+	for i, b := range brokers {
+		brokers[i].Preferred = slices.Contains(racks, b.Rack)
+	}
 	added := make([]*metadata.Partition, count)
-	for i, replicas := range placement.Place(pl.candidates(factor), *pl.load, topic)[len(existing):] {
+	for i, replicas := range placement.Place(brokers, *pl.load, topic)[len(t.Partitions):] {
 		pl.load.Add(replicas)
 		added[i] = newPartition(pl.image, replicas)
 	}

@@ -45,6 +45,7 @@ func (c *Controller) describeStatus(done func(*protocol.DescribeStatusResponse))
 		cluster.Backup = describeBackup(image, stores)
 		judged := health.Evaluate(cluster)
 		s.Controller, s.Nodes, s.Health = judged.Controller, judged.Nodes, judged.Health
+		judgeLeaderRacks(image, &s.Health)
 		result, err := json.Marshal(s)
 		if err != nil {
 			panic(err)

@@ -166,7 +166,7 @@ func (c *Controller) planTopic(image *metadata.MetadataImage, pl *placer, t *Cre
 	if err := CheckBatchValidation(image, configs); err != nil {
 		return nil, err
 	}
-	if err := checkNewWriteCaching(image, configs); err != nil {
+	if err := CheckDeclared(image, nil, configs); err != nil {
 		return nil, err
 	}
 	if err := CheckTiering(image, t.Name, configs); err != nil {
@@ -175,7 +175,7 @@ func (c *Controller) planTopic(image *metadata.MetadataImage, pl *placer, t *Cre
 	if err := CheckSchemaSettings(image, t.Name, configs); err != nil {
 		return nil, err
 	}
-	partitions, err := c.planPartitions(image, pl, t)
+	partitions, err := c.planPartitions(image, pl, t, configs)
 	if err != nil {
 		return nil, err
 	}
@@ -231,7 +231,9 @@ func (c *Controller) topicConfigs(settings []TopicSetting) (map[string]string, *
 }
 
 // planPartitions places the partitions of a new topic.
-func (c *Controller) planPartitions(image *metadata.MetadataImage, pl *placer, t *CreatableTopic) ([]*metadata.Partition, *protocol.Error) {
+func (c *Controller) planPartitions(image *metadata.MetadataImage, pl *placer, t *CreatableTopic, configs map[string]string) (
+	[]*metadata.Partition, *protocol.Error,
+) {
 	if len(t.Assignments) > 0 {
 		return planAssignments(image, t)
 	}
@@ -248,7 +250,7 @@ func (c *Controller) planPartitions(image *metadata.MetadataImage, pl *placer, t
 	if factor == -1 {
 		factor = c.cfg.ReplicationFactor
 	}
-	placed, err := pl.add(nil, int(count), int(factor))
+	placed, err := pl.add(&metadata.Topic{Configs: configs}, int(count), int(factor))
 	if err == errTooLarge {
 		return nil, err
 	}

@@ -237,7 +237,7 @@ func TestPlacement(t *testing.T) {
 	}
 	image := d.Image()
 	c := &Controller{cfg: Config{Random: bytes.NewReader(bytes.Repeat([]byte{3}, 1000))}}
-	partitions, err := c.newPlacer(image).add(nil, 60, 3)
+	partitions, err := c.newPlacer(image).add(&metadata.Topic{}, 60, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,7 +262,7 @@ func TestPlacement(t *testing.T) {
 	if leaders[5] != 0 {
 		t.Error("a fenced broker leads")
 	}
-	all, err := c.newPlacer(image).add(nil, 1, 6)
+	all, err := c.newPlacer(image).add(&metadata.Topic{}, 1, 6)
 	if err != nil || len(all[0].Replicas) != 6 || len(all[0].ISR) != 5 || slices.Contains(all[0].ISR, 5) {
 		t.Errorf("on all brokers: %+v, %v", all, err)
 	}
@@ -270,11 +270,11 @@ func TestPlacement(t *testing.T) {
 		0: "Invalid replication factor 0: the replication factor must be positive.",
 		7: "The target replication factor of 7 cannot be reached because only 6 broker(s) are registered or some brokers have all their log directories cordoned.",
 	} {
-		if _, err := c.newPlacer(image).add(nil, 1, factor); err == nil || err.Code != protocol.InvalidReplicationFactor || err.Message != message {
+		if _, err := c.newPlacer(image).add(&metadata.Topic{}, 1, factor); err == nil || err.Code != protocol.InvalidReplicationFactor || err.Message != message {
 			t.Errorf("factor %d: %v", factor, err)
 		}
 	}
-	if _, err := c.newPlacer(metadata.NewImage("c")).add(nil, 1, 1); err == nil || !strings.HasPrefix(err.Message, "All brokers are currently fenced") {
+	if _, err := c.newPlacer(metadata.NewImage("c")).add(&metadata.Topic{}, 1, 1); err == nil || !strings.HasPrefix(err.Message, "All brokers are currently fenced") {
 		t.Errorf("no brokers: %v", err)
 	}
 	// A manual assignment to only a fenced broker is refused, because no replica could lead.

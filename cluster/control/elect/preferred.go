@@ -5,6 +5,7 @@ import (
 
 	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
+	"kserver/internal/idset"
 	"kserver/protocol"
 )
 
@@ -13,7 +14,7 @@ var (
 	errNotDrained    = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "A follower lacks records that were written with acks=1.")
 )
 
-// Preferred makes the first replica the leader, once the present one has drained the partition.
+// Preferred makes the preferred replica the leader, once the present one has drained the partition.
 func (pl *Plan) Preferred(t *metadata.Topic, index int32) (metadata.Record, *protocol.Error) {
 	pc := pl.change(t, index)
 	if err := pc.electPreferred(); err != nil {
@@ -30,10 +31,20 @@ func (pl *Plan) PreferredIsReady(t *metadata.Topic, index int32) bool {
 	return pl.change(t, index).electPreferred() == nil
 }
 
-// electPreferred makes the first replica the leader. A partition without a leader takes any that has all records.
+// preferred returns the replica that should lead. While the leader is outside the topic's preferred racks, any replica in them will do.
+func (pc *partitionChange) preferred() int32 {
+	ids := pc.image.PreferredLeaders(&pc.Partition, metadata.LeaderRacks(pc.topic.Configs))
+	best := pc.best(idset.Select(ids, func(id int32) bool { return slices.Contains(pc.ISR, id) }))
+	if best == metadata.NoLeader || slices.Contains(ids, pc.Leader) {
+		return ids[0]
+	}
+	return best
+}
+
+// electPreferred makes the preferred replica the leader. A partition without a leader takes any that has all records.
 func (pc *partitionChange) electPreferred() *protocol.Error {
 	const refused = protocol.PreferredLeaderNotAvailable
-	preferred := pc.Replicas[0]
+	preferred := pc.preferred()
 	if pc.Leader == metadata.NoLeader && pc.elect() {
 		return nil
 	}

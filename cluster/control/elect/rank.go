@@ -9,7 +9,7 @@ import (
 
 // Every election tries the ISR, then the other replicas (compare.go), and then perhaps an unclean election (unclean.go).
 // Among the eligible replicas of one such group it takes the one with the lowest drawbacks, and among equals
-// the first in the assignment.
+// the first in the assignment. Among equals, those in the topic's leader.preferred.racks come before the others.
 
 // Eligible reports whether p.Replicas[at] may be in the ISR and lead: its broker is registered,
 // unfenced and not shutting down, and its log directory is online.
@@ -82,12 +82,13 @@ func (pc *partitionChange) freeOf(d drawbacks) func(id int32) bool {
 
 // best returns the replica among ids that should lead, or NoLeader if none is eligible.
 func (pc *partitionChange) best(ids []int32) int32 {
-	leader, least := metadata.NoLeader, drawbacks(0)
+	leader, least, racks := metadata.NoLeader, drawbacks(0), metadata.LeaderRacks(pc.topic.Configs)
 	for at, id := range pc.Replicas {
 		if !slices.Contains(ids, id) || !Eligible(pc.image, &pc.Partition, at) {
 			continue
 		}
-		if d := pc.drawbacks(id); leader == metadata.NoLeader || d < least {
+		d, nearer := pc.drawbacks(id), pc.image.InRacks(id, racks) && !pc.image.InRacks(leader, racks)
+		if leader == metadata.NoLeader || d < least || (d == least && nearer) {
 			leader, least = id, d
 		}
 	}

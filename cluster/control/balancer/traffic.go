@@ -1,0 +1,120 @@
+package balancer
+
+import (
+	"maps"
+	"slices"
+
+	"kserver/cluster/control/balancer/planner"
+	"kserver/cluster/control/elect"
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+const (
+	// noteHeld marks a topic whose leaders were chosen by their traffic. The balancer leaves all of them alone:
+	// it would otherwise make up for a leader that has moved by moving another busy one back.
+	noteHeld = "held"
+	// A topic is held if a leader of it has moved, or if it has at least heldPercent of a broker's mean traffic.
+	heldPercent = 1
+	// maxRate is far above the bytes per second of any broker, and keeps sums from overflowing.
+	maxRate = 1 << 40
+)
+
+// evenTraffic returns the records that give the preferred leadership of busy partitions to brokers with little
+// traffic, and describes them. The elections follow as for any preferred leader.
+func (b *Balancer) evenTraffic(changes *elect.Plan, m *operations.Measurement) (
+	records []metadata.Record, report *operations.TrafficPlan, err *protocol.Error,
+) {
+	image := changes.Image
+	if b.cfg.Settings == nil {
+		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "This controller has no balancer.")
+	}
+	if err := checkMeasurement(m); err != nil {
+		return nil, nil, err
+	}
+	b.observeBrokers()
+	cluster, measured, names := b.describeTraffic(image, m)
+	result := planner.EvenTraffic(cluster, measured)
+
+	report = &operations.TrafficPlan{Moves: []operations.LeaderMove{}}
+	var total int64
+	for _, id := range slices.Sorted(maps.Keys(result.Before)) {
+		report.Brokers = append(report.Brokers, operations.BrokerTraffic{Broker: id, Before: result.Before[id], After: result.After[id]})
+		total += result.Before[id]
+	}
+	if result.Cause >= 0 {
+		report.Cause = &names[result.Cause]
+	}
+	if len(result.Moves) == 0 {
+		return nil, report, nil
+	}
+	rates, moved := map[string]int64{}, map[string]bool{}
+	for _, p := range names {
+		rates[p.Topic] += p.Rate
+	}
+	for _, move := range result.Moves {
+		p := names[move.Partition]
+		moved[p.Topic] = true
+		report.Moves = append(report.Moves, operations.LeaderMove{PartitionRate: p, From: measured.Partitions[move.Partition].Leader, To: move.To[0]})
+		if t, _ := image.Topic(p.Topic); !slices.Equal(move.From, move.To) {
+			records = append(records, changes.BeginReassignment(t, p.Index, move.To))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(rates)) {
+		if t, _ := image.Topic(name); moved[name] || rates[name] >= total/int64(len(result.Before))*heldPercent/100 {
+			records = append(records, image.TopicNotes(t).Set(noteHeld, ""))
+		}
+	}
+	return records, report, nil
+}
+
+func checkMeasurement(m *operations.Measurement) *protocol.Error {
+	if len(m.Partitions) > operations.MaxPartitionLoads {
+		return protocol.Errorf(protocol.InvalidRequest, "A measurement has at most %d partitions.", operations.MaxPartitionLoads)
+	}
+	rates, seen := slices.Collect(maps.Values(m.Fixed)), map[operations.Partition]bool{}
+	for _, p := range m.Partitions {
+		rates, seen[p.Partition] = append(rates, p.Rate), true
+	}
+	if len(seen) < len(m.Partitions) || slices.ContainsFunc(rates, func(rate int64) bool { return rate < 0 || rate > maxRate }) {
+		return protocol.Errorf(protocol.InvalidRequest, "The measurement names a partition twice, or has an impossible rate.")
+	}
+	return nil
+}
+
+// describeTraffic converts a measurement to the planner's types. It leaves out the partitions that have been deleted
+// or have lost their leader since. names is parallel to the others.
+func (b *Balancer) describeTraffic(image *metadata.MetadataImage, m *operations.Measurement) (
+	cluster planner.Cluster, measured planner.Traffic, names []operations.PartitionRate,
+) {
+	cluster.Brokers, measured.Fixed = slices.Clone(b.situation.brokers), m.Fixed
+	for i, broker := range cluster.Brokers {
+		if broker.State == planner.Active && b.cfg.Evidence.Slow().Has(broker.ID) { // it would not be elected
+			cluster.Brokers[i].State = planner.Closed
+		}
+	}
+	for _, named := range m.Partitions {
+		t, ok := image.Topic(named.Topic)
+		if !ok || named.Index < 0 || int(named.Index) >= len(t.Partitions) || t.Partitions[named.Index].Leader == metadata.NoLeader {
+			continue
+		}
+		p := t.Partitions[named.Index]
+		cluster.Partitions = append(cluster.Partitions, planner.Partition{
+			Topic: t.Name, Replicas: p.Replicas, InSync: len(p.ISR), LeaderRacks: metadata.LeaderRacks(t.Configs),
+			Pin: b.situation.pinOf(t, image.TopicNotes(t), named.Index),
+		})
+		measured.Partitions, names = append(measured.Partitions, planner.Flow{Leader: p.Leader, Rate: named.Rate}), append(names, named)
+	}
+	return cluster, measured, names
+}
+
+// releaseAll returns the records that let the balancer choose the leaders of all topics again.
+func releaseAll(image *metadata.MetadataImage) (records []metadata.Record) {
+	for t := range image.Topics() {
+		if n := image.TopicNotes(t); n.Has(noteHeld) {
+			records = append(records, n.Remove(noteHeld))
+		}
+	}
+	return records
+}
