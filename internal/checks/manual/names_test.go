@@ -18,7 +18,7 @@ import (
 var keysOfClients = strings.Fields(`
 	enable.metrics.push group.instance.id group.protocol isolation.level processing.guarantee sasl.mechanism security.protocol
 	batch.size linger.ms transactional.id transaction.timeout.ms bootstrap.servers socket.timeout.ms client.rack
-	client.id fetch.min.bytes max.partition.fetch.bytes fetch.max.wait.ms
+	client.id fetch.min.bytes max.partition.fetch.bytes fetch.max.wait.ms partitioner.rack.aware
 	auto.register.schemas normalize.schemas propagate.schema.tags
 	basic.auth.credentials.source basic.auth.user.info bearer.auth.token schema.registry.ssl.truststore.location schema.registry.url`)
 
