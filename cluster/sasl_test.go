@@ -200,9 +200,18 @@ func TestNodesLogInWithTokens(t *testing.T) {
 	if err := os.WriteFile(path, []byte(unsecuredToken("node", time.Hour)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	nodes := startNodes(t, 3, "listeners", "SASL_PLAINTEXT://127.0.0.1:0",
+	replicateWithTokens(t, "sasl.oauthbearer.token.endpoint.url", "file://"+path)
+}
+
+func TestNodesLogInWithUnsignedTokens(t *testing.T) {
+	t.Parallel()
+	replicateWithTokens(t, "sasl.mechanism.inter.broker.protocol", "OAUTHBEARER", "sasl.mechanism.controller.protocol", "OAUTHBEARER")
+}
+
+func replicateWithTokens(t *testing.T, settings ...string) {
+	nodes := startNodes(t, 3, append(settings, "listeners", "SASL_PLAINTEXT://127.0.0.1:0",
 		"listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
-		"sasl.enabled.mechanisms", "OAUTHBEARER", "sasl.jaas.config", unsecuredTokens, "sasl.oauthbearer.token.endpoint.url", "file://"+path)
+		"sasl.enabled.mechanisms", "OAUTHBEARER", "sasl.jaas.config", unsecuredTokens)...)
 	cl := client(t, nodes[0], kgo.SASL(oauth.Auth{Token: unsecuredToken("alice", time.Hour)}.AsMechanism()), kgo.DefaultProduceTopic("t"))
 	createOnNodes(t, nodes, cl, "t", 1, 3, nil)
 	if err := cl.ProduceSync(testContext(t), kgo.StringRecord("x")).FirstErr(); err != nil {

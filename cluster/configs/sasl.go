@@ -91,6 +91,11 @@ func (p *parser) buildLogin(listener, key string, alone bool) sasl.Client {
 			jaas.JAAS = jaas.section.ClientModule(name)
 		}
 		client, err := sasl.NewClient(name, jaas.JAAS, of.forMechanism(name).text)
+		// Many listeners that verify signatures still have these options, because Kafka's login module wants some.
+		if err == nil && sasl.MakesUnsecuredTokens(client) && (!p.isSet(key) || of.forMechanism(name).text(keysURLKey) != "") {
+			err = fmt.Errorf("sasl.oauthbearer.token.endpoint.url is required to get tokens; unsigned ones need %s=%s, and no %s",
+				key, name, keysURLKey)
+		}
 		if err == nil {
 			p.reportUnusedOptions(jaas)
 			return client
@@ -204,12 +209,13 @@ func (p *parser) buildKerberos(s scope, jaas sasl.JAAS) *Kerberos {
 	return k
 }
 
+const keysURLKey = "sasl.oauthbearer.jwks.endpoint.url"
+
 // buildOAuth reads the settings for validating tokens. Unsigned tokens are for tests, and are
 // accepted only if the login module has one of Kafka's "unsecured" options.
 func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
-	const urlKey = "sasl.oauthbearer.jwks.endpoint.url"
 	o := &OAuth{Keys: sasl.KeysConfig{
-		URL: s.text(urlKey), Refresh: millis(s.long("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
+		URL: s.text(keysURLKey), Refresh: millis(s.long("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
 		Backoff:    millis(s.long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms")),
 		BackoffMax: millis(s.long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")),
 	}}
@@ -221,11 +227,11 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 		}
 		for _, name := range sortedKeys(jaas.Options) {
 			if strings.HasPrefix(name, option) {
-				p.noticeOnce("%s: %s: the option %s has no effect: %s is set", jaas.setting.Where, jaas.setting.Key, name, urlKey)
+				p.noticeOnce("%s: %s: the option %s has no effect: %s is set", jaas.setting.Where, jaas.setting.Key, name, keysURLKey)
 			}
 		}
 		if err := sasl.CheckKeysURL(o.Keys.URL); err != nil {
-			p.problem(s.value(urlKey).setting, err.Error(), "set the identity provider's JWKS URL, as in https://example.org/keys")
+			p.problem(s.value(keysURLKey).setting, err.Error(), "set the identity provider's JWKS URL, as in https://example.org/keys")
 		}
 		o.OAuthConfig = sasl.OAuthConfig{
 			Audiences: s.list("sasl.oauthbearer.expected.audience"), Issuer: s.text("sasl.oauthbearer.expected.issuer"),
@@ -234,7 +240,7 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 			AnyAudience: s.value("sasl.oauthbearer.allow.unverified.audience").parsed.(bool),
 		}
 		if len(o.Audiences) == 0 && !o.AnyAudience {
-			p.notices = append(p.notices, s.value(urlKey).setting.Where+
+			p.notices = append(p.notices, s.value(keysURLKey).setting.Where+
 				": sasl.oauthbearer.expected.audience is not set: tokens with an audience (aud) are rejected")
 		}
 		// Kafka 4.4 refuses the default too, but earlier releases of Kafka and kserver start with it.
@@ -243,7 +249,7 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 		case anyIssuer.setting.Layer != FromDefault:
 			p.problem(anyIssuer.setting, "requires sasl.oauthbearer.expected.issuer", "set that key to the iss claim of the tokens")
 		default:
-			p.notices = append(p.notices, s.value(urlKey).setting.Where+
+			p.notices = append(p.notices, s.value(keysURLKey).setting.Where+
 				": sasl.oauthbearer.expected.issuer is not set: tokens of any issuer (iss) with these keys are accepted")
 		}
 		return o
@@ -254,7 +260,7 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 	}
 	if !allowed || secured {
 		p.problem(s.value("sasl.enabled.mechanisms").setting, "OAUTHBEARER has no keys to verify tokens with",
-			"set "+s.prefixes[0]+urlKey+" to the identity provider's JWKS URL, as in https://example.org/keys")
+			"set "+s.prefixes[0]+keysURLKey+" to the identity provider's JWKS URL, as in https://example.org/keys")
 		return o
 	}
 	var skew int64

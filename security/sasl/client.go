@@ -35,6 +35,10 @@ var clients = map[string]func(scram.Auth) Client{
 // supplies username and password, or the keytab for GSSAPI. setting returns the value of another Kafka
 // setting, or "" if it is not set.
 func NewClient(mechanism string, j JAAS, setting func(key string) string) (Client, error) {
+	const urlKey = "sasl.oauthbearer.token.endpoint.url"
+	if mechanism == OAuthBearer && setting(urlKey) == "" && len(j.withPrefix(unsecuredLogin)) > 0 {
+		return newUnsecuredClient(j)
+	}
 	if mechanism == OAuthBearer {
 		const credentials = "sasl.oauthbearer.client.credentials."
 		secured, err := j.ProviderTLS()
@@ -42,7 +46,7 @@ func NewClient(mechanism string, j JAAS, setting func(key string) string) (Clien
 			return nil, err
 		}
 		return NewTokenClient(TokenSource{
-			URL:          setting("sasl.oauthbearer.token.endpoint.url"),
+			URL:          setting(urlKey),
 			ClientID:     cmp.Or(setting(credentials+"client.id"), j.Options["clientId"]),
 			ClientSecret: cmp.Or(setting(credentials+"client.secret"), j.Options["clientSecret"]),
 			Scope:        cmp.Or(setting("sasl.oauthbearer.scope"), j.Options["scope"]),

@@ -17,7 +17,8 @@ var obeyedOptions = map[string][]string{
 	OAuthBearer: {
 		"clientId", "clientSecret", "scope", extensionPrefix,
 		"unsecuredValidatorAllowableClockSkewMs", "unsecuredValidatorPrincipalClaimName", "unsecuredValidatorRequiredScope",
-		"unsecuredValidatorScopeClaimName",
+		"unsecuredValidatorScopeClaimName", "unsecuredLoginPrincipalClaimName", "unsecuredLoginLifetimeSeconds",
+		"unsecuredLoginStringClaim_", "unsecuredLoginNumberClaim_", "unsecuredLoginListClaim_", "unsecuredLoginExtension_",
 		"ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
 		"ssl.keystore.type", "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
 		"ssl.key.password", "ssl.protocol", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm",
@@ -63,8 +64,8 @@ func (j JAAS) whyUnused(option string) string {
 		return "kserver always uses the value " + fixed
 	case j.Mechanism == Scram && strings.HasPrefix(option, "user_"):
 		return "add SCRAM users with kserver user add"
-	case j.Mechanism == OAuthBearer && strings.HasPrefix(option, "unsecuredLogin"):
-		return "kserver does not log in with unsigned tokens, though a listener without keys accepts them"
+	case j.Mechanism == OAuthBearer && option == "unsecuredLoginScopeClaimName":
+		return "only the broker that checks a token reads its scope"
 	case j.Mechanism == OAuthBearer && strings.HasPrefix(option, "oauth."):
 		return "it belongs to Strimzi's library; set sasl.oauthbearer.*"
 	}

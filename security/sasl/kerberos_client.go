@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/client"
@@ -99,6 +101,8 @@ type keytabLogin struct {
 	refusal error
 	retry   time.Time
 	backoff clock.Backoff
+	// eager makes the first request of a login carry pre-authentication; see noteHangUp.
+	eager atomic.Bool
 
 	// Only Renew uses these fields: the client that it has tested last, when, and the result.
 	tested   *client.Client
@@ -122,6 +126,7 @@ func (o *keytabLogin) current() (*client.Client, error) {
 			return nil, err
 		}
 		realms.LibDefaults.DefaultTktEnctypeIDs = preferring(realms.LibDefaults.DefaultTktEnctypeIDs, newestKeyTypes(keys))
+		realms.LibDefaults.PreferredPreauthTypes = []int{int(realms.LibDefaults.DefaultTktEnctypeIDs[0])}
 		if o.client != nil {
 			o.client.Destroy()
 		}
@@ -142,7 +147,9 @@ func (o *keytabLogin) loggedIn() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = c.AffirmLogin()
+	if err = c.AffirmLogin(); o.noteHangUp(err) {
+		return o.loggedIn()
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err == nil {
@@ -153,12 +160,26 @@ func (o *keytabLogin) loggedIn() (*client.Client, error) {
 	return c, err
 }
 
+// noteHangUp reports whether a KDC has closed the connection without a response for the first time. ApacheDS does, because it cannot
+// decode the empty list of pre-authentication data that the library sends. Later clients fill that list at once. They do not from the
+// start, because a KDC that does not accept the guessed key type counts a failed login.
+func (o *keytabLogin) noteHangUp(err error) bool {
+	if !unreachable(err) || !strings.Contains(err.Error(), io.EOF.Error()) || o.eager.Swap(true) {
+		return false
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.keys = nil
+	return true
+}
+
 func unreachable(err error) bool {
 	return err != nil && strings.Contains(err.Error(), krberror.NetworkingError)
 }
 
 func (o *keytabLogin) newClient(keys *keytab.Keytab, realms *config.Config) *client.Client {
-	return client.NewWithKeytab(o.keytab.name.PrincipalNameString(), o.keytab.realm, anyVersion(keys), realms, client.DisablePAFXFAST(true))
+	return client.NewWithKeytab(o.keytab.name.PrincipalNameString(), o.keytab.realm, anyVersion(keys), realms,
+		client.DisablePAFXFAST(true), client.AssumePreAuthentication(o.eager.Load()))
 }
 
 // anyVersion adds the newest keys under all small versions that a keytab lacks. The library insists on the version that the KDC names.
@@ -184,7 +205,7 @@ func anyVersion(keys *keytab.Keytab) *keytab.Keytab {
 const testInterval = 10 * time.Minute
 
 // Renew implements Renewer. The library renews the tickets, so this only tests whether a restarted node would get any.
-func (o *keytabLogin) Renew(context.Context) error {
+func (o *keytabLogin) Renew(ctx context.Context) error {
 	c, err := o.current()
 	if err != nil {
 		return err
@@ -194,6 +215,9 @@ func (o *keytabLogin) Renew(context.Context) error {
 		test := o.newClient(keys, c.Config)
 		defer test.Destroy()
 		o.tested, o.testedAt, o.err = c, time.Now(), test.Login()
+		if o.noteHangUp(o.err) {
+			return o.Renew(ctx)
+		}
 	}
 	return o.err
 }

@@ -1,7 +1,9 @@
 package sasl
 
 import (
+	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -48,5 +50,39 @@ func TestRefusedKeytabBacksOff(t *testing.T) {
 	})
 	if n := requests.Load(); n != 6 {
 		t.Errorf("%d requests in a minute", n)
+	}
+}
+
+// TestKDCThatNeedsPreauthentication imitates ApacheDS, which hangs up on a request with an empty list of pre-authentication data.
+func TestKDCThatNeedsPreauthentication(t *testing.T) {
+	kdc, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kdc.Close()
+	serve := func(conn net.Conn) {
+		defer conn.Close()
+		var size uint32
+		_ = binary.Read(conn, binary.BigEndian, &size)
+		request, _ := io.ReadAll(io.LimitReader(conn, int64(size)))
+		if req := new(messages.ASReq); req.Unmarshal(request) == nil && len(req.PAData) > 0 {
+			refusal := messages.NewKRBError(types.NewPrincipalName(1, "krbtgt/R"), "R", errorcode.KDC_ERR_CLIENT_REVOKED, "")
+			response, _ := refusal.Marshal()
+			_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...))
+		}
+	}
+	go func() {
+		for conn, err := kdc.Accept(); err == nil; conn, err = kdc.Accept() {
+			serve(conn)
+		}
+	}()
+	conf := certificatestest.File(t, t.TempDir(), "krb5.conf",
+		"[libdefaults]\nudp_preference_limit = 1\n[realms]\nR = {\nkdc = ", kdc.Addr().String(), "\n}")
+	j := JAAS{Options: map[string]string{"principal": "node@R", "keyTab": writeKeytab(t, conf+".keytab", "node@R", "p")}}
+	logsIn, _ := newTicketClient(j, "kafka", conf)
+	renews, _ := newTicketClient(j, "kafka", conf)
+	_, _, err = logsIn.Authenticate(t.Context(), "broker")
+	if got := fmt.Sprint(err, renews.(Renewer).Renew(t.Context())); strings.Count(got, "CLIENT_REVOKED") != 2 {
+		t.Errorf("the KDC has not decoded the requests: %s", got)
 	}
 }
