@@ -30,7 +30,9 @@ func TestHealthNoticesExpiry(t *testing.T) {
 	t.Parallel()
 	a, dir := certificatestest.New(t, "Ours"), t.TempDir()
 	issue := func(name string, left time.Duration) string {
-		pair := a.Issue(t, name, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(left) }, "127.0.0.1")
+		pair := a.Issue(t, name, func(c *x509.Certificate) {
+			c.NotBefore, c.NotAfter = time.Now().Add(-24*time.Hour), time.Now().Add(left)
+		}, "127.0.0.1")
 		return certificatestest.File(t, dir, name, pair.Key, pair.Certificate)
 	}
 	layout, nodes := newLayout(t, "controller", "broker"), make([]*Broker, 2)

@@ -300,7 +300,7 @@ groups:
           description: >-
             At the limit, it accepts no new ones. kserver cluster health says what to delete or to raise.
 
-      # The notice is 14 days, and for a revocation list at most a quarter of its period. Lower it for short-lived certificates.
+      # The notice is a twelfth of the lifetime, and at most 14 days.
       - alert: KserverCertificateExpires
         expr: kserver_network_tls_expiry_time_seconds < time() + kserver_network_tls_expiry_notice_seconds
         labels: {severity: warning}

@@ -10,6 +10,8 @@ type Stats struct {
 	Saturated []string // resources that clients wait for, sorted
 	// CertificatesExpire is the earliest expiry of a certificate that a listener needs, or zero if there is none.
 	CertificatesExpire time.Time
+	// CertificateNotice is how long before that its renewal is overdue.
+	CertificateNotice time.Duration
 }
 
 // Stats returns the current conditions. Any goroutine may call it.
@@ -17,7 +19,7 @@ func (src *Sources) Stats() Stats {
 	var s Stats
 	for _, e := range src.Expiries {
 		if e.Required && (s.CertificatesExpire.IsZero() || e.Until.Before(s.CertificatesExpire)) {
-			s.CertificatesExpire = e.Until
+			s.CertificatesExpire, s.CertificateNotice = e.Until, e.Notice
 		}
 	}
 	for resource, yes := range src.Saturated() {

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// expiresSoon is how long before its expiry a certificate is reported.
-const expiresSoon = 14 * 24 * time.Hour
+// noticeOf returns how long before its end a period of validity is reported: a twelfth of it, and at most two weeks. Automatic
+// renewals come earlier: cert-manager leaves a third, Vault a sixth of a revocation list's period, and its agent a tenth.
+func noticeOf(from, until time.Time) time.Duration { return min(14*24*time.Hour, until.Sub(from)/12) }
 
 // Expiry is the period of validity of a certificate or a revocation list.
 type Expiry struct {
@@ -19,14 +20,14 @@ type Expiry struct {
 	// Required means that nobody can connect outside the period.
 	Required    bool
 	From, Until time.Time
-	// Notice is how long before Until the renewal is due.
+	// Notice is how long before Until the renewal is overdue.
 	Notice time.Duration
 }
 
 // expiries lists the certificates in use.
 func (c *contents) expiries(u Uses, now time.Time) (out []Expiry) {
 	add := func(kind string, of *x509.Certificate, required bool) {
-		out = append(out, Expiry{kind, Name(of.RawSubject), required, of.NotBefore, of.NotAfter, expiresSoon})
+		out = append(out, Expiry{kind, Name(of.RawSubject), required, of.NotBefore, of.NotAfter, noticeOf(of.NotBefore, of.NotAfter)})
 	}
 	path, shown := c.path(), u.Server || u.BetweenNodes && c.cfg.ClientAuth != "none"
 	if c.own != nil {
@@ -87,13 +88,12 @@ func (c *contents) isIntermediate(ca *x509.Certificate) bool {
 
 func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
 
-// expiries lists the latest editions. Many CAs issue a list every day, so the notice is at most a quarter of a list's period.
+// expiries lists the latest editions.
 func (r revocations) expiries(cas []*x509.Certificate) (out []Expiry) {
 	for _, issuer := range slices.Sorted(maps.Keys(r)) {
 		for _, l := range r[issuer] {
 			if !l.next.IsZero() && !slices.ContainsFunc(r[issuer], func(later *revocationList) bool { return later.follows(l, cas) }) {
-				notice := min(expiresSoon, l.next.Sub(l.issued)/4)
-				out = append(out, Expiry{Kind: "crl", Subject: Name(l.issuer), From: l.issued, Until: l.next, Notice: notice})
+				out = append(out, Expiry{Kind: "crl", Subject: Name(l.issuer), From: l.issued, Until: l.next, Notice: noticeOf(l.issued, l.next)})
 			}
 		}
 	}

@@ -33,7 +33,7 @@ func TestExpiry(t *testing.T) {
 		now := clock.NewManual(time.Now())
 		s := open(t, Options{Clock: now, Uses: Uses{Server: true}}, c.settings)
 		for step, want := range []string{"[] []", c.what + ",O=Example expires soon", c.what + ",O=Example has expired"} {
-			now.Advance(c.left * 2 / 5)
+			now.Advance(c.left * []time.Duration{80, 17, 10}[step] / 100) // an automatic renewal may still come at 80 %
 			s.Refresh()
 			got := fmt.Sprint(s.State().Invalid, s.State().Expiring)
 			if !strings.Contains(got, want) || len(s.State().Invalid) != step/2*c.invalid {

@@ -289,7 +289,9 @@ func TestRefresh(t *testing.T) {
 		{"no file", func() { _ = os.Remove(location) }, 3, "no such file"},
 		{"a file again", func() { write(authority.Issue(t, "broker", nil, "broker", "b2", "b3")) }, 6, "certificates reloaded"},
 		{"one that expires", func() {
-			write(authority.Issue(t, "broker", func(c *x509.Certificate) { c.NotAfter = now.Now().Add(time.Hour) }, "broker", "b2", "b3"))
+			write(authority.Issue(t, "broker", func(c *x509.Certificate) {
+				c.NotBefore, c.NotAfter = now.Now().Add(-12*time.Hour), now.Now().Add(time.Hour)
+			}, "broker", "b2", "b3"))
 		}, 7, "a certificate expires soon"},
 	} {
 		log.Reset()

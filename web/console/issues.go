@@ -17,9 +17,6 @@ type issue struct {
 	Link     string
 }
 
-// certificateNotice is how long before a certificate expires the console warns about it.
-const certificateNotice = 30 * 24 * time.Hour
-
 // issues lists the problems in the cluster's status, and adds warnings that do not make a cluster
 // unhealthy. Critical issues come first. disks is nil if it is unknown.
 func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow) (list []issue) {
@@ -62,7 +59,7 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 		for _, resource := range f.Saturated {
 			add(false, "/node", "This broker", "Broker %d is saturated, which delays clients: %s.", id, saturated(resource))
 		}
-		if left := time.Until(f.CertificatesExpire); !f.CertificatesExpire.IsZero() && left < certificateNotice {
+		if left := time.Until(f.CertificatesExpire); !f.CertificatesExpire.IsZero() && left < f.CertificateNotice {
 			if left < 0 {
 				add(true, "/node", "This broker", "A certificate of broker %d has expired: clients reject it.", id)
 			} else {
