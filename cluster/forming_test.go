@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
 	"kserver/internal/testkit"
 	"kserver/protocol"
 )
@@ -49,6 +52,33 @@ func TestFormWithInitialSettings(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestRemoveInitialController does what kafka-metadata-quorum.sh remove-controller --unregister does, for a controller that is down.
+func TestRemoveInitialController(t *testing.T) {
+	t.Parallel()
+	c, servers := withoutVoters(t, 3)
+	directory := metadata.UUID{3, 3}
+	c.setAll("cluster.initial.controllers", "1@"+servers[0]+",2@"+servers[1]+",3@"+servers[2]+":"+directory.String())
+	c.start(1, 2, 3)
+	cl := client(t, c.nodes[0])
+	waitFor(t, "the voter's own directory id", func() bool { return !c.nodes[0].control.Quorum.Status().Voters[2].Directory.IsZero() })
+	c.stop(3)
+	remove := func(id metadata.UUID) protocol.ErrorCode {
+		resp, err := (&kmsg.RemoveRaftVoterRequest{VoterID: 3, VoterDirectoryID: id}).RequestWith(testContext(t), cl)
+		if err != nil {
+			return protocol.RequestTimedOut
+		}
+		return protocol.ErrorCode(resp.ErrorCode)
+	}
+	waitFor(t, "the refusal of another id", func() bool { return remove(metadata.UUID{4}) == protocol.VoterNotFound })
+	waitFor(t, "the removal", func() bool { return remove(directory) == protocol.None })
+	for id, want := range map[int32]protocol.ErrorCode{3: protocol.None, 4: protocol.ControllerIDNotRegistered} {
+		resp, err := (&kmsg.UnregisterControllerRequest{ControllerID: id}).RequestWith(testContext(t), cl)
+		if err != nil || protocol.ErrorCode(resp.ErrorCode) != want {
+			t.Errorf("unregistering %d: %+v, %v", id, resp, err)
+		}
 	}
 }
 

@@ -31,6 +31,8 @@ type Quorum struct {
 	// Standalone lets this node form a cluster alone despite Others. JoinOnly forbids it to form a
 	// cluster.
 	InitialVoters, Standalone, JoinOnly bool
+	// InitialDirectories holds the directory ids in that key, by node id.
+	InitialDirectories map[int32]string
 
 	AutoJoin        bool          // controller.quorum.auto.join.enable
 	Takeover        bool          // controller.takeover.enable

@@ -39,7 +39,9 @@ func (p *parser) buildInitialControllers(b *Broker) {
 			differs()
 		}
 	default:
-		named := p.parseVoters(initialControllersKey, withoutDirectories(items))
+		addresses, directories := cutDirectories(items)
+		named := p.parseVoters(initialControllersKey, addresses)
+		q.InitialDirectories = directories
 		switch {
 		case named == nil:
 		case len(q.Voters) > 0:
@@ -62,16 +64,20 @@ func (p *parser) buildInitialControllers(b *Broker) {
 	}
 }
 
-// withoutDirectories drops the directory ids from items of the form ID@HOST:PORT:DIRECTORY. Kafka
-// needs them to detect a replaced disk; our voters detect it by their missing quorum state.
-func withoutDirectories(items []string) []string {
-	out := slices.Clone(items)
-	for i, item := range out {
-		if at := strings.LastIndexByte(item, ':'); at >= 0 && (clusterID{}).check("", item[at+1:]) == "" {
-			out[i] = item[:at]
+// cutDirectories separates the directory ids from items of the form ID@HOST:PORT:DIRECTORY, and returns them by node id.
+func cutDirectories(items []string) (addresses []string, directories map[int32]string) {
+	addresses = slices.Clone(items)
+	for i, item := range items {
+		node, _, _ := strings.Cut(item, "@")
+		id, err := strconv.ParseInt(node, 10, 32)
+		if at := strings.LastIndexByte(item, ':'); at >= 0 && err == nil && (clusterID{}).check("", item[at+1:]) == "" {
+			if directories == nil {
+				directories = map[int32]string{}
+			}
+			addresses[i], directories[int32(id)] = item[:at], item[at+1:]
 		}
 	}
-	return out
+	return addresses, directories
 }
 
 // ScramUser is one of the first users of a new cluster (cluster.initial.scram.users).

@@ -1,6 +1,8 @@
 package control
 
 import (
+	"slices"
+
 	"kserver/cluster/agreement"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
@@ -13,13 +15,31 @@ func (p *Plane) ChangeControllers(c quorum.Change, done func(refused, err error)
 		done(err, nil)
 		return
 	}
+	c.Member.Directory = p.ownDirectory(c.Member)
 	var refused error
 	p.controller.ChangeQuorum(func(epoch int32, offset int64, committed func(error)) {
 		p.Quorum.raft.Change(c, epoch, offset, func(why, err error) {
-			refused = why
+			if refused = why; why == nil && err == nil && c.Kind == quorum.RemoveVoter {
+				p.controller.VoterRemoved(c.Member.ID)
+			}
 			committed(err)
 		})
 	}, func(err error) { done(refused, err) })
+}
+
+// ownDirectory returns the id of a member's directory, if m has the one that cluster.initial.controllers gives it, and otherwise that of m.
+// A directory does not take the configured id itself, as it does in Kafka: a node starts without a format step, so an empty disk would
+// then pass for the one that it replaces.
+func (p *Plane) ownDirectory(m quorum.Member) metadata.UUID {
+	if p.cfg.Broker.Quorum.InitialDirectories[m.ID] == m.Directory.String() {
+		s := p.Quorum.Status()
+		for _, known := range slices.Concat(s.Voters, s.Followers) {
+			if known.ID == m.ID && !known.Directory.IsZero() {
+				return known.Directory
+			}
+		}
+	}
+	return m.Directory
 }
 
 // suggestChange makes a membership change that the quorum itself proposes. If the change is

@@ -11,8 +11,7 @@ import (
 // Removes the registration of a controller that is permanently gone. It does not change the voters;
 // RemoveRaftVoter does. Below metadata.version 4.4-IV2, the result is UNSUPPORTED_VERSION.
 //
-// Only Kafka's controllers register. kserver's do not, so they get CONTROLLER_ID_NOT_REGISTERED
-// unless they replaced one of Kafka's.
+// Only Kafka's controllers register. For one of kserver's the request succeeds, and changes nothing.
 func handle94UnregisterController(b *Broker, r *Request) {
 	var req kmsg.UnregisterControllerRequest
 	if !r.Decode(&req) {

@@ -28,6 +28,8 @@ type term struct {
 	evidence *evidence.Tracker
 	balancer *balancer.Balancer
 	leaders  leaderReturns
+	// removedVoters holds the nodes that have stopped being voters in this term.
+	removedVoters map[int32]bool
 	// fenceChanged is when a broker was last fenced or unfenced, on the Controller.awake clock.
 	fenceChanged time.Time
 	// reconciled is true once reconcileInherited has run.
@@ -59,7 +61,7 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 func (c *Controller) newTerm(epoch int32, image *metadata.MetadataImage) *term {
 	timer := serial.Timer{Clock: c.cfg.Clock, Executor: c.cfg.Executor}
 	t := &term{
-		epoch: epoch, draft: image, fenceChanged: c.awake.Now(), sessionCheck: timer, tick: timer,
+		epoch: epoch, draft: image, fenceChanged: c.awake.Now(), sessionCheck: timer, tick: timer, removedVoters: map[int32]bool{},
 		leaders: leaderReturns{checked: c.cfg.Clock.Now(), recent: map[metadata.PartitionID]leaderReturn{}},
 	}
 	t.evidence = evidence.NewTracker(evidence.Config{
