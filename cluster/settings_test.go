@@ -18,6 +18,7 @@ import (
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
 	"kserver/engine"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -401,6 +402,31 @@ func TestAutoCreationUsesBrokerDefaults(t *testing.T) {
 		if got := fmt.Sprint(len(partitions), " x ", len(partitions[0].Replicas)); got != want {
 			t.Errorf("%s has %s partitions and replicas, want %s", name, got, want)
 		}
+	}
+}
+
+func TestRefusedAutoCreationsAreLoggedOnce(t *testing.T) {
+	t.Parallel()
+	log := new(testkit.Log)
+	b := start(t, Config{Logger: logger(t, 1, log)}, "log.dirs", t.TempDir(), "default.replication.factor", "2")
+	for i := range 20 {
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(fmt.Sprint("t", i))}}, AllowAutoTopicCreation: true}
+		exchange[*kmsg.MetadataResponse](dialRaw(t, b), 9, req)
+	}
+	if n := strings.Count(log.String(), "cannot create a topic"); n != 1 {
+		t.Errorf("%d warnings:\n%s", n, log)
+	}
+}
+
+func TestAnySessionTimeout(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "epoll", t.TempDir(), "group.min.session.timeout.ms", "0", "offsets.topic.replication.factor", "1")
+	cl := client(t, b)
+	req := &kmsg.JoinGroupRequest{
+		Group: "g", SessionTimeoutMillis: 1, RebalanceTimeoutMillis: 1, ProtocolType: "p", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "n"}},
+	}
+	if resp, err := req.RequestWith(testContext(t), cl); err != nil || protocol.ErrorCode(resp.ErrorCode) != protocol.MemberIDRequired {
+		t.Errorf("%+v, %v", resp, err)
 	}
 }
 

@@ -13,7 +13,7 @@ const groupID = "cluster"
 
 // Group is the heading for the commands in the help of their parent.
 func Group() *cobra.Group {
-	return &cobra.Group{ID: groupID, Title: "Commands for any Kafka cluster:"}
+	return &cobra.Group{ID: groupID, Title: "Commands for a running cluster; most also work with Apache Kafka:"}
 }
 
 // Commands returns the commands. environ is the result of os.Environ. The commands use cobra's

@@ -170,6 +170,8 @@ func (l *layout) overfull(moves []move, dirs map[replica]string, d disks) (risks
 		where := strings.TrimSpace(fmt.Sprintf("broker %d %s", at.broker, at.dir))
 		switch free, largest, known := d.free(at.broker, at.dir); {
 		case !known:
+		case d.cordoned(at.broker, at.dir):
+			risks = append(risks, where+" takes no new replicas, because it is cordoned (cordoned.log.dirs)")
 		case free == 0:
 			risks = append(risks, where+" has no free disk space for new replicas")
 		case n.total > free/100*usablePercent:
@@ -181,6 +183,14 @@ func (l *layout) overfull(moves []move, dirs map[replica]string, d disks) (risks
 	}
 	slices.Sort(risks)
 	return risks
+}
+
+// cordoned reports whether a broker's log directory is cordoned or, if dir is empty, all that are online.
+func (d disks) cordoned(broker int32, dir string) bool {
+	online := slices.DeleteFunc(slices.Clone(d.dirs[broker]), func(one kadm.DescribedLogDir) bool {
+		return (dir != "" && one.Dir != dir) || one.Err != nil
+	})
+	return len(online) > 0 && !slices.ContainsFunc(online, func(one kadm.DescribedLogDir) bool { return !one.IsCordoned })
 }
 
 // free returns the space for new replicas in a broker's log directory, or in all of them if dir is

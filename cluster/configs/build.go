@@ -339,12 +339,12 @@ func (p *parser) checkRelations() {
 			p.fail(key, "must be -1 (unlimited) or at least 1", "correct it")
 		}
 	}
-	for _, key := range []string{"default.replication.factor", "group.min.session.timeout.ms", "log.flush.offset.checkpoint.interval.ms"} {
+	for _, key := range []string{"default.replication.factor", "group.max.session.timeout.ms", "log.flush.offset.checkpoint.interval.ms"} {
 		if p.long(key) < 1 {
 			p.fail(key, "must be at least 1", "correct it")
 		}
 	}
-	for _, key := range []string{"group.initial.rebalance.delay.ms", "offset.metadata.max.bytes"} {
+	for _, key := range []string{"group.initial.rebalance.delay.ms", "group.min.session.timeout.ms", "offset.metadata.max.bytes"} {
 		if p.long(key) < 0 {
 			p.fail(key, "must be at least 0", "correct it")
 		}

@@ -364,7 +364,7 @@ func TestCommandVariables(t *testing.T) {
 			t.Errorf("serves(%s) = %t", args, got)
 		}
 	}
-	if _, stdout, _ := execute(t, nil, "--help"); !strings.Contains(stdout, "Commands for any Kafka cluster:") {
+	if _, stdout, _ := execute(t, nil, "--help"); !strings.Contains(stdout, "Commands for a running cluster") {
 		t.Error(stdout)
 	}
 }

@@ -50,7 +50,10 @@ func (m *Member) EnsureTopic(t Topic, done func(error)) {
 			err = createdError(resp.(*kmsg.CreateTopicsResponse))
 		}
 		if err != nil {
-			m.cfg.Logger.Warn("cannot create a topic for now", "topic", t.Name, "err", err)
+			// The subject is the cause, because a client can ask for any number of names.
+			if suppressed, ok := m.ensureWarnings.AllowCounted(protocol.CodeOf(err), m.cfg.Clock.Now()); ok {
+				m.cfg.Logger.Warn("cannot create a topic for now", "topic", t.Name, "err", err, "suppressed", suppressed)
+			}
 			m.finishEnsure(t.Name, err)
 			return
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 func TestEnsureTopicWithEmptyResponse(t *testing.T) {
-	m := New(Config{Logger: slog.New(slog.DiscardHandler), Controller: &ToController{
+	m := New(Config{Logger: slog.New(slog.DiscardHandler), Clock: clock.System, Controller: &ToController{
 		Clock:  clock.NewManual(time.Unix(1_000_000, 0)),
 		Local:  func(_ kmsg.Request, done func(kmsg.Response)) { done(&kmsg.CreateTopicsResponse{}) },
 		Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true },

@@ -12,6 +12,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/internal/clock"
+	"kserver/internal/loglimit"
 	"kserver/protocol"
 )
 
@@ -109,6 +110,7 @@ type Member struct {
 	stop              func() // cancels the heartbeat timer
 	ids               producerIDs
 	ensured           map[string][]func(error)
+	ensureWarnings    loglimit.Limiter[protocol.ErrorCode]
 }
 
 // phase is how far the startup has come. The image lags behind the responses, so each step waits for both.

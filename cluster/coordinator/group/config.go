@@ -22,7 +22,6 @@ const TopicName = "__consumer_offsets"
 
 // Defaults of Config, which are Kafka's, and fixed limits.
 const (
-	DefaultMinSessionTimeout      = 6 * time.Second
 	DefaultMaxSessionTimeout      = 30 * time.Minute
 	DefaultInitialRebalanceDelay  = 3 * time.Second
 	DefaultMaxSize                = math.MaxInt32
@@ -50,7 +49,7 @@ type Config struct {
 	MaxBytes, MaxGrowthBytes int64
 	// Codec is offsets.topic.compression.codec.
 	Codec recordbatch.Codec
-	// MinSessionTimeout is group.min.session.timeout.ms: int ms, default 6000.
+	// MinSessionTimeout is group.min.session.timeout.ms: int ms. 0 allows any.
 	MinSessionTimeout time.Duration
 	// MaxSessionTimeout is group.max.session.timeout.ms: int ms, default 1800000.
 	MaxSessionTimeout time.Duration
@@ -113,7 +112,7 @@ type Config struct {
 
 // DefaultConfig returns Kafka's defaults. The caller must set Storage, Topics and Timer.
 func DefaultConfig() Config {
-	c := Config{InitialRebalanceDelay: -1, OffsetMetadataMaxBytes: -1}
+	c := Config{MinSessionTimeout: 6 * time.Second, InitialRebalanceDelay: -1, OffsetMetadataMaxBytes: -1}
 	c.EnsureDefaults()
 	return c
 }
@@ -130,7 +129,6 @@ func (c *Config) EnsureDefaults() {
 			*d = def
 		}
 	}
-	setDuration(&c.MinSessionTimeout, DefaultMinSessionTimeout)
 	setDuration(&c.MaxSessionTimeout, DefaultMaxSessionTimeout)
 	setDuration(&c.OffsetsRetentionCheckInterval, DefaultOffsetsRetentionCheck)
 	setDuration(&c.OffsetsCommitTimeout, DefaultOffsetsCommitTimeout)

@@ -19,7 +19,7 @@ import (
 func (s *shard) joinConsumer(ev *coordinator.Event, g *consumerGroup, r joinRequest) {
 	resp, err := s.joinClassicMember(ev, g, r)
 	if err != nil {
-		resp = joinError(r.MemberID, coordinator.AppendError(err))
+		resp = joinError("", coordinator.AppendError(err)) // as in Kafka, without the member id
 	}
 	if resp != nil { // nil: the group was downgraded and handles the request as a classic group
 		respondToJoin(ev, r.reply, resp)
