@@ -538,6 +538,14 @@ step_interop-rest() {
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part rest
 }
 
+# Apache Kafka's own integration tests, from their published jars, on kserver processes.
+step_upstream() {
+	need_binary
+	need_commands javac:openjdk-17-jdk-headless mvn:maven unshare:util-linux mount:mount ip:iproute2
+	in_module interop go_test ./upstream/...
+	KSERVER_BINARY="$work/kserver" interop/upstream/run.sh
+}
+
 # The migration from older releases and from dedicated controllers, and with wrong steps and killed nodes.
 step_migration-rest() {
 	need_binary
