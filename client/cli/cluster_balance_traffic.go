@@ -115,7 +115,7 @@ func printTrafficPlan(w io.Writer, plan operations.TrafficPlan, pending bool) er
 	part := command.NewPart("partitions", "", "")
 	switch {
 	case len(plan.Moves) == 0:
-		part.Title = "no change of leaders would lower the traffic of the busiest broker by 10 %"
+		part.Title = "found no change of leaders that lowers the traffic of the busiest broker by 10 %"
 	case pending:
 		part.Title = count(len(plan.Moves), "leader") + " to move"
 	default:
@@ -128,6 +128,10 @@ func printTrafficPlan(w io.Writer, plan operations.TrafficPlan, pending bool) er
 	if p := plan.Cause; p != nil {
 		part.Note("%s alone has %s/s, more than the mean of the brokers. Only its producers can spread that, for example with other keys.",
 			topicPartition{p.Topic, p.Index}, rateCell(float64(p.Rate)))
+	}
+	if plan.Unmovable > 0 {
+		part.Note("The busiest broker must keep %s: pinned, excluded, under-replicated, with one replica, or bound by leader.preferred.racks.",
+			count(plan.Unmovable, "partition"))
 	}
 	return errors.Join(Table(w, "BROKER BEFORE/S AFTER/S", rows), printPlan(w, command.Plan{part}))
 }

@@ -25,7 +25,8 @@ func newElectCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "elect [TOPIC...]",
 		Short: "Elect the preferred leaders, or any leader for an offline partition",
-		Long: "Make the preferred replica of each partition, the first in its list, the leader. The replica must be in sync.\n\n" +
+		Long: "Make the preferred replica of each partition the leader. That is the first in its list, or in the topic's\n" +
+			"leader.preferred.racks. The replica must be in sync.\n\n" +
 			"--unclean instead gives each partition without a leader any running replica as its leader. The records that this replica\n" +
 			"lacks are lost, even if they were acknowledged. Partitions that have a leader do not change.\n\n" +
 			"--file takes the JSON of kafka-leader-election.sh, or that of a reassignment:\n" +
@@ -54,7 +55,7 @@ func newElectCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		e := election{unclean: unclean, running: m.Brokers.NodeIDs()}
+		e := election{unclean: unclean, running: m.Brokers.NodeIDs(), inRacks: s.cluster.inLeaderRacks(ctx, partitions)}
 		if *dryRun {
 			return s.out.showDryRun(planElections(ctx, s.cluster, e, partitions))
 		}
@@ -67,18 +68,29 @@ func newElectCommand(c *connection) *cobra.Command {
 type election struct {
 	unclean                bool
 	running, inMaintenance []int32
+	inRacks                map[string][]int32 // the brokers in each topic's leader.preferred.racks
+}
+
+// preferred returns the replica that the controller would elect.
+func (e election) preferred(p kadm.PartitionDetail) int32 {
+	near := without(p.Replicas, without(p.Replicas, e.inRacks[p.Topic]))
+	able := without(near, slices.Concat(without(near, p.ISR), e.inMaintenance))
+	if slices.Contains(near, p.Leader) {
+		return near[0]
+	}
+	return slices.Concat(able, near, p.Replicas)[0]
 }
 
 func (e election) needed(p kadm.PartitionDetail) bool {
 	if e.unclean {
 		return p.Leader < 0
 	}
-	return p.Leader != p.Replicas[0]
+	return p.Leader != e.preferred(p)
 }
 
 // obstacle says why the election of p cannot succeed, or returns "".
 func (e election) obstacle(p kadm.PartitionDetail) string {
-	preferred := p.Replicas[0]
+	preferred := e.preferred(p)
 	switch {
 	case e.unclean && len(without(p.Replicas, e.running)) == len(p.Replicas):
 		return fmt.Sprintf("no broker with a replica (%s) is running", ids(p.Replicas))
@@ -115,9 +127,9 @@ func planElections(ctx context.Context, cc *clusterClient, e election, partition
 		case e.unclean:
 			part.Add(what, "one of "+ids(without(p.Replicas, without(p.Replicas, e.running))))
 		case p.Leader < 0:
-			part.Add(what, fmt.Sprint(p.Replicas[0]))
+			part.Add(what, fmt.Sprint(e.preferred(p)))
 		default:
-			part.Change(what, fmt.Sprint(p.Leader), fmt.Sprint(p.Replicas[0]))
+			part.Change(what, fmt.Sprint(p.Leader), fmt.Sprint(e.preferred(p)))
 		}
 	}
 	part.Title = count(len(part.Changes), "partition") + " could get a new leader"

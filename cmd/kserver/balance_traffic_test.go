@@ -93,6 +93,9 @@ func TestRackTraffic(t *testing.T) {
 	}
 	c.says(`t (no broker in ["x"])`, words("cluster health")...)
 	c.has("t", 2, 2, 1)
+	c.run(exitOK, words("partition reassign t --to 1,2")...)
+	c.has("t", 2, 1, 2)
+	c.says("0 partitions could get a new leader", words("partition elect t --dry-run")...)
 	c.keepProducing("t", 0)
 	for name, rack := range map[string]string{"near": "a", "lost": ""} {
 		c.keepClient(func(ctx context.Context, cl *kgo.Client) { cl.PollFetches(ctx) }, kgo.ConsumeTopics("t"), kgo.ClientID(name), kgo.Rack(rack))

@@ -23,6 +23,8 @@ type TrafficPlan struct {
 	Moves   []LeaderMove    `json:"moves"`
 	// Cause is a partition that alone keeps the busiest broker well above the others, or nil.
 	Cause *PartitionRate `json:"cause"`
+	// Unmovable counts the partitions with traffic that only the busiest broker may lead.
+	Unmovable int `json:"unmovable"`
 }
 
 // BrokerTraffic is the traffic of a broker as measured, and as expected after the moves.

@@ -40,6 +40,8 @@ type Config struct {
 	TakesReplicas func(*metadata.Broker) bool
 	// MinISR returns the highest min.insync.replicas that any node applies to a topic.
 	MinISR func(*metadata.MetadataImage, *metadata.Topic) int
+	// ReturnsLeaders is auto.leader.rebalance.enable.
+	ReturnsLeaders bool
 	// Executor is the controller's. Planner runs the plans, which can take seconds.
 	Executor, Planner serial.Executor
 	Clock             clock.Clock

@@ -37,11 +37,16 @@ func (b *Balancer) evenTraffic(changes *elect.Plan, m *operations.Measurement) (
 	cluster, measured, names := b.describeTraffic(image, m)
 	result := planner.EvenTraffic(cluster, measured)
 
-	report = &operations.TrafficPlan{Moves: []operations.LeaderMove{}}
+	report = &operations.TrafficPlan{Moves: []operations.LeaderMove{}, Unmovable: result.Unmovable}
 	var total int64
 	for _, id := range slices.Sorted(maps.Keys(result.Before)) {
 		report.Brokers = append(report.Brokers, operations.BrokerTraffic{Broker: id, Before: result.Before[id], After: result.After[id]})
 		total += result.Before[id]
+	}
+	mean := total / int64(max(1, len(result.Before)))
+	if b.returning(image, names) > mean*planner.MinGainPercent/100 {
+		return nil, nil, protocol.Errorf(protocol.PreferredLeaderNotAvailable, "Busy partitions are not led by their preferred leaders, "+
+			"so the traffic will shift again. Try again when those have returned. %s", b.pause)
 	}
 	if result.Cause >= 0 {
 		report.Cause = &names[result.Cause]
@@ -62,11 +67,23 @@ func (b *Balancer) evenTraffic(changes *elect.Plan, m *operations.Measurement) (
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(rates)) {
-		if t, _ := image.Topic(name); moved[name] || rates[name] >= total/int64(len(result.Before))*heldPercent/100 {
+		if t, _ := image.Topic(name); moved[name] || rates[name] >= mean*heldPercent/100 {
 			records = append(records, image.TopicNotes(t).Set(noteHeld, ""))
 		}
 	}
 	return records, report, nil
+}
+
+// returning returns the traffic of the partitions whose leadership is due to return to a preferred leader.
+func (b *Balancer) returning(image *metadata.MetadataImage, partitions []operations.PartitionRate) (rate int64) {
+	for _, named := range partitions {
+		t, _ := image.Topic(named.Topic)
+		p := t.Partitions[named.Index]
+		if p.Leader != image.PreferredLeaders(p, metadata.LeaderRacks(t.Configs))[0] && (b.cfg.ReturnsLeaders || b.pause != "") {
+			rate += named.Rate
+		}
+	}
+	return rate
 }
 
 func checkMeasurement(m *operations.Measurement) *protocol.Error {

@@ -261,6 +261,17 @@ func TestNewBrokersGetLeadersChosenByTraffic(t *testing.T) {
 	}
 }
 
+func TestTrafficIsNotEvenedWhileLeadersAreAway(t *testing.T) {
+	s := newStage(t, 3)
+	s.create("t", 9, 3)
+	m := s.trafficOn(1, "t")
+	s.write(metadata.NodeStateRecord(1, metadata.NodeInMaintenance))
+	s.run(5 * time.Second)
+	if o := s.evenTraffic(m, false); o.Err == nil || !strings.Contains(o.Err.Message, "Broker 1 is in maintenance") {
+		t.Errorf("%+v", o)
+	}
+}
+
 func TestInvalidMeasurements(t *testing.T) {
 	s := newStage(t, 2)
 	one := operations.PartitionRate{Partition: operations.Partition{Topic: "t"}}

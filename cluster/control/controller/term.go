@@ -74,7 +74,7 @@ func (c *Controller) newTerm(epoch int32, image *metadata.MetadataImage) *term {
 		Propose:     func(plan func(*elect.Plan) []metadata.Record) { c.carryOut("move replicas", plan) },
 
 		Settings: c.cfg.Balancer, Evidence: &t.evidence.View, Local: c.localBroker(), Now: c.awake.Now,
-		TakesReplicas: c.fillsUnasked, MinISR: c.settings.StrictestMinISR,
+		TakesReplicas: c.fillsUnasked, MinISR: c.settings.StrictestMinISR, ReturnsLeaders: c.cfg.RebalanceInterval > 0,
 		Executor: c.cfg.Executor, Planner: c.cfg.Planner, Clock: c.cfg.Clock, Metrics: &c.metrics.Balancer, Logger: c.log,
 	})
 	return t

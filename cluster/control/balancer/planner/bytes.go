@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 )
@@ -21,20 +22,21 @@ func (p *planner) evenBytes() {
 		if sorted[from.index] == nil {
 			sorted[from.index] = bySize(from.movable.parts, (*partition).weight)
 		}
-		return slices.DeleteFunc(slices.Clone(sorted[from.index]), func(part *partition) bool {
-			return !p.canEven(part, from, to) || (part.Held && part.leader() == from)
-		})
+		return slices.DeleteFunc(slices.Clone(sorted[from.index]), func(part *partition) bool { return !p.canEven(part, from, to) })
 	}
 	level(p.active, func(b *broker) figure { return figure{b.bytes} }, figure{tolerance}, func(from, to *broker) bool {
 		if !from.movable.reach(from, to) {
 			return false
 		}
-		planned := len(p.moves)
-		uneven := func() bool {
-			return len(p.moves) == planned || (from.bytes > mean && to.bytes < mean && from.bytes-to.bytes > tolerance)
+		// The narrower searches may hit on a pair that this one passes over. They must not wake a cluster that is at rest.
+		all := exchange{from: from, to: to, large: offers(from, to), small: offers(to, from)}
+		if large, _ := p.find(&all); large == nil {
+			return false
 		}
-		for _, e := range newExchanges(from, to, offers(from, to), offers(to, from)) {
-			for uneven() && p.exchangeOnce(e) {
+		planned := len(p.moves)
+		uneven := func() bool { return from.bytes > mean && to.bytes < mean && from.bytes-to.bytes > tolerance }
+		for _, e := range all.keepingTopics() {
+			for (len(p.moves) == planned || uneven()) && p.exchangeOnce(e) {
 			}
 		}
 		return len(p.moves) > planned
@@ -45,60 +47,93 @@ func (p *planner) evenBytes() {
 type exchange struct {
 	from, to     *broker
 	large, small []*partition // of from, and of to
-	oneTopic     bool
+	// onlySpare restricts it to the replicas that their topics can spare, and onlyPairs to moves in both directions.
+	onlySpare, onlyPairs bool
 }
 
-// newExchanges returns the exchanges that keep each topic spread as evenly: one for the replicas that the
-// two brokers can spare, and one within each topic, the largest first.
-func newExchanges(from, to *broker, large, small []*partition) []*exchange {
-	all, byTopic := []*exchange{{from: from, to: to, large: large, small: small}}, map[int]*exchange{}
-	for _, part := range large {
+// keepingTopics divides an exchange into those that keep each topic spread as evenly: one for the replicas that
+// the two brokers can spare, and then one within each topic.
+func (e *exchange) keepingTopics() []*exchange {
+	spare := &exchange{from: e.from, to: e.to, onlySpare: true}
+	parts, byTopic := []*exchange{spare}, map[int]*exchange{}
+	for _, part := range e.large {
+		if part.spare(e.from, e.to) {
+			spare.large = append(spare.large, part)
+		}
 		if byTopic[part.topic] == nil {
-			byTopic[part.topic] = &exchange{from: from, to: to, oneTopic: true}
-			all = append(all, byTopic[part.topic])
+			byTopic[part.topic] = &exchange{from: e.from, to: e.to, onlyPairs: true}
+			parts = append(parts, byTopic[part.topic])
 		}
 		byTopic[part.topic].large = append(byTopic[part.topic].large, part)
 	}
-	for _, part := range small {
-		if e := byTopic[part.topic]; e != nil {
-			e.small = append(e.small, part)
+	for _, part := range e.small {
+		if part.spare(e.to, e.from) {
+			spare.small = append(spare.small, part)
+		}
+		if within := byTopic[part.topic]; within != nil {
+			within.small = append(within.small, part)
 		}
 	}
-	slices.Reverse(all[1:])
-	return all
+	slices.Reverse(parts[1:]) // the topics with the largest replicas first
+	return parts
 }
 
-// refresh drops the replicas that earlier moves have made unfit.
-func (e *exchange) refresh() {
-	unfit := func(from, to *broker) func(*partition) bool {
-		return func(part *partition) bool { return part.moved || !(e.oneTopic || part.spare(from, to)) }
-	}
-	e.large, e.small = slices.DeleteFunc(e.large, unfit(e.from, e.to)), slices.DeleteFunc(e.small, unfit(e.to, e.from))
-}
-
-// exchangeOnce plans the move or the exchange that best closes the difference, if any is worthwhile.
+// exchangeOnce plans the move or the exchange that best closes the difference, and reports whether to try again.
 func (p *planner) exchangeOnce(e *exchange) bool {
-	e.refresh()
-	if e.from.replicas > e.to.replicas && !e.oneTopic { // then one move leaves the numbers of replicas as even as they are
+	large, small := p.find(e)
+	if large == nil {
+		return false
+	}
+	// Earlier moves may have used a replica, or what its topic could spare. To drop it only now keeps a plan linear.
+	fit := func(part *partition, from, to *broker) bool {
+		return !part.moved && (!e.onlySpare || part.spare(from, to))
+	}
+	largeFits, smallFits := fit(large, e.from, e.to), small == nil || fit(small, e.to, e.from)
+	if largeFits && smallFits {
+		p.move(large, e.from, e.to, EvenBytes)
+		if p.moves[len(p.moves)-1].Paired = small != nil; small != nil {
+			p.move(small, e.to, e.from, EvenBytes)
+		}
+	}
+	if !largeFits || large.moved {
+		e.large = drop(e.large, large)
+	}
+	if small != nil && (!smallFits || small.moved) {
+		e.small = drop(e.small, small)
+	}
+	return true
+}
+
+// find returns the replicas to exchange, or nil if none are worthwhile. small is nil for a single move.
+func (p *planner) find(e *exchange) (large, small *partition) {
+	if e.from.replicas > e.to.replicas && !e.onlyPairs { // then one move leaves the numbers of replicas as even as they are
 		if i := nearest(e.large, e.ideal()); i >= 0 && e.worthwhile(e.large[i].weight(), 0) && p.fitsAtPeak(e.large[i], e.to) {
-			p.move(e.large[i], e.from, e.to, EvenBytes)
-			return true
+			return e.large[i], nil
 		}
 	}
 	if len(e.large) == 0 || len(e.small) == 0 {
-		return false
+		return nil, nil
 	}
 	// The cheapest exchange uses the smallest replica. Larger pairs are tried if that one is not worthwhile.
 	for _, large := range e.large[max(0, atLeast(e.large, e.ideal()+e.small[0].weight())-1):] {
 		small := e.small[nearest(e.small, large.weight()-e.ideal())]
 		if e.worthwhile(large.weight(), small.weight()) && p.fitsAtPeak(large, e.to) && p.fitsAtPeak(small, e.from) {
-			p.move(large, e.from, e.to, EvenBytes)
-			p.moves[len(p.moves)-1].Paired = true
-			p.move(small, e.to, e.from, EvenBytes)
-			return true
+			return large, small
 		}
 	}
-	return false
+	return nil, nil
+}
+
+// drop removes a partition from a list that bySize has sorted by weight. It shifts the shorter side, which is mostly empty.
+func drop(sorted []*partition, part *partition) []*partition {
+	at, _ := slices.BinarySearchFunc(sorted, part, func(a, b *partition) int {
+		return cmp.Or(cmp.Compare(a.weight(), b.weight()), cmp.Compare(a.index, b.index))
+	})
+	if at < len(sorted)/2 {
+		copy(sorted[1:], sorted[:at])
+		return sorted[1:]
+	}
+	return slices.Delete(sorted, at, at+1)
 }
 
 // ideal returns the number of bytes that would make the two brokers equal.

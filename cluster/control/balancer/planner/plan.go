@@ -251,5 +251,5 @@ func (p *planner) canMove(part *partition, from, to *broker) bool {
 
 // canEven is canMove for the goals that only even out the brokers.
 func (p *planner) canEven(part *partition, from, to *broker) bool {
-	return p.canMove(part, from, to) && !part.strands(from, to)
+	return p.canMove(part, from, to) && !part.strands(from, to) && !(part.Held && part.leader() == from)
 }

@@ -76,7 +76,7 @@ func (c *Cluster) check(t *testing.T, m Move, o Options) {
 		fail("leaves the preferred racks")
 	case m.Reason == SpreadTopic && !o.SpreadTopics:
 		fail("copies data to spread a topic")
-	case p.Held && m.Reason == EvenBytes && !slices.Contains(m.To, c.leaderOf(p)),
+	case p.Held && slices.Contains([]Reason{SpreadTopic, EvenReplicas, EvenBytes}, m.Reason) && !slices.Contains(m.To, c.leaderOf(p)),
 		p.Held && m.Reason == EvenLeaders:
 		fail("undoes a choice by traffic")
 	case (m.Reason == EvenLeaders || m.Reason == PreferRacks) && !idset.Equal(m.From, m.To):
@@ -390,18 +390,32 @@ func TestCases(t *testing.T) {
 	}
 }
 
-// large returns clusters of 100 brokers whose partitions have three replicas.
+// heavyOn makes the partitions that have a replica on one broker three times as large.
+func heavyOn(id int32, c *Cluster) *Cluster {
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		p.Bytes = (p.Bytes + int64(i)) * (1 + 2*oneIf(slices.Contains(p.Replicas, id)))
+	}
+	return c
+}
+
+// large returns clusters whose partitions have three replicas. Most have 100 brokers.
 func large(partitions int) map[string]func() *Cluster {
 	racks := func(pattern string) []Broker { return brokers(string(slices.Repeat([]byte(pattern), 100)[:100])) }
 	fill := func(all []Broker, used int) *Cluster {
 		return filled(rand.New(rand.NewPCG(1, 5)), all, used, partitions, 3)
 	}
 	return map[string]func() *Cluster{
-		"doubled":                func() *Cluster { return fill(racks("a"), 50) },
-		"racks are ignored":      func() *Cluster { return fill(racks("abcd"), 100) },
-		"unequal racks, doubled": func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, 30) },
-		"one topic, doubled":     func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, partitions) },
-		"tiny topics, doubled":   func() *Cluster { return striped(racks("abc"), 48, partitions, 2) },
+		"doubled":                     func() *Cluster { return fill(racks("a"), 50) },
+		"racks are ignored":           func() *Cluster { return fill(racks("abcd"), 100) },
+		"unequal racks, doubled":      func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, 30) },
+		"one topic, doubled":          func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, partitions) },
+		"tiny topics, doubled":        func() *Cluster { return striped(racks("abc"), 48, partitions, 2) },
+		"unequal racks, two replicas": func() *Cluster {
+			return filled(rand.New(rand.NewPCG(1, 5)), brokers("aaabbc"), 6, partitions, 2)
+		},
+		"tiny topics of unequal size": func() *Cluster { return heavyOn(0, striped(brokers("abcabc"), 6, partitions, 1)) },
+		"one topic of unequal size":   func() *Cluster { return heavyOn(0, striped(brokers("abcabc"), 6, partitions, partitions)) },
 		"ten are draining": func() *Cluster {
 			c := fill(racks("a"), 100)
 			for id := range 10 {
@@ -430,7 +444,7 @@ func TestLargeClusters(t *testing.T) {
 			for _, m := range slices.Concat(result.Moves, result.Later) {
 				c.Partitions[m.Partition].Replicas = m.To
 			}
-			if !strings.Contains(name, ", doubled") { // their racks differ in size
+			if !strings.Contains(name, ", ") { // their racks differ in size
 				requireEven(t, c)
 			}
 			start = time.Now()

@@ -89,9 +89,10 @@ func (p *planner) pick(o *offers, from, to *broker) (best *partition) {
 	difference := max(1, from.replicas-to.replicas)
 	wantLeader := (from.leaders-to.leaders)*from.replicas > difference*from.leaders
 	wantBytes := (from.bytes - to.bytes) / int64(difference)
-	var lowest [4]int64
+	var lowest [3]int64
 	tried := 0
-	for found := 0; tried < len(o.parts) && found < sample; tried++ {
+	// If few partitions can move, it settles for fewer choices: a search for all of them would visit the whole list each time.
+	for found := 0; tried < len(o.parts) && found < sample && (found == 0 || tried < 8*sample); tried++ {
 		// The stride visits all topics early, although the list is sorted by topic.
 		o.cursor = (o.cursor + stride) % len(o.parts)
 		part := o.parts[o.cursor]
@@ -99,21 +100,19 @@ func (p *planner) pick(o *offers, from, to *broker) (best *partition) {
 			continue
 		}
 		found++
-		leads := part.leader() == from
 		cost := [...]int64{
-			oneIf(leads && part.Held),
 			int64(3 * to.topics[part.topic].replicas / from.topics[part.topic].replicas),
 			max(part.weight()-wantBytes, wantBytes-part.weight()) / (max(wantBytes, 0)/4 + 1),
-			oneIf(leads != wantLeader),
+			oneIf((part.leader() == from) != wantLeader),
 		}
 		if best == nil || slices.Compare(cost[:], lowest[:]) < 0 {
 			best, lowest = part, cost
 		}
-		if lowest == [4]int64{} {
+		if lowest == [3]int64{} {
 			break
 		}
 	}
-	if tried > 4*sample {
+	if tried > len(o.parts)/4 {
 		o.parts = slices.DeleteFunc(o.parts, func(part *partition) bool { return part.moved })
 	}
 	return best

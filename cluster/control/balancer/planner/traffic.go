@@ -30,6 +30,8 @@ type TrafficResult struct {
 	Before, After map[int32]int64
 	// Cause is the index of a partition that alone keeps the busiest broker well above the mean, or -1.
 	Cause int
+	// Unmovable counts the partitions that the busiest broker still leads, and that no other broker may lead.
+	Unmovable int
 }
 
 // EvenTraffic returns few changes of leader that lower the traffic of the busiest broker. An optimum is out
@@ -69,9 +71,14 @@ func EvenTraffic(c Cluster, measured Traffic) TrafficResult {
 		mean += rate / int64(len(result.After))
 	}
 	for i, flow := range measured.Partitions {
-		alone := t.rates[t.leaders[i].index] == t.peak() && !gains(t.peak(), flow.Rate)
-		if alone && flow.Rate > 0 && gains(flow.Rate, mean) {
+		if t.rates[t.leaders[i].index] < t.peak() || flow.Rate == 0 {
+			continue
+		}
+		if !gains(t.peak(), flow.Rate) && gains(flow.Rate, mean) {
 			result.Cause = i
+		}
+		if len(p.partitions[i].successors(t.leaders[i])) == 0 {
+			result.Unmovable++
 		}
 	}
 	return result
@@ -103,16 +110,19 @@ func newTraffic(p *planner, measured Traffic) *traffic {
 		leader := part.on[slices.Index(part.Replicas, flow.Leader)]
 		t.leaders = append(t.leaders, leader)
 		t.rates[leader.index] += flow.Rate
-		for _, b := range part.on {
-			if b != leader && part.settled() && part.mayLead(b) {
-				t.options[leader.index] = append(t.options[leader.index], handover{part, leader, b, flow.Rate})
-			}
+		for _, b := range part.successors(leader) {
+			t.options[leader.index] = append(t.options[leader.index], handover{part, leader, b, flow.Rate})
 		}
 	}
 	for _, options := range t.options {
 		slices.SortStableFunc(options, func(a, b handover) int { return cmp.Compare(b.rate, a.rate) })
 	}
 	return t
+}
+
+// successors returns the brokers that may take a partition over from its leader.
+func (part *partition) successors(leader *broker) []*broker {
+	return slices.DeleteFunc(slices.Clone(part.on), func(b *broker) bool { return b == leader || !part.settled() || !part.mayLead(b) })
 }
 
 func (t *traffic) peak() int64 { return slices.Max(t.rates) }
