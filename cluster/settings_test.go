@@ -423,7 +423,8 @@ func TestAnySessionTimeout(t *testing.T) {
 	b := startBroker(t, "epoll", t.TempDir(), "group.min.session.timeout.ms", "0", "offsets.topic.replication.factor", "1")
 	cl := client(t, b)
 	req := &kmsg.JoinGroupRequest{
-		Group: "g", SessionTimeoutMillis: 1, RebalanceTimeoutMillis: 1, ProtocolType: "p", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "n"}},
+		Group: "g", SessionTimeoutMillis: 1, RebalanceTimeoutMillis: 1,
+		ProtocolType: "p", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "n"}},
 	}
 	if resp, err := req.RequestWith(testContext(t), cl); err != nil || protocol.ErrorCode(resp.ErrorCode) != protocol.MemberIDRequired {
 		t.Errorf("%+v, %v", resp, err)

@@ -7,7 +7,10 @@ var kserverKeys = []*Def{
 	controllerOnly(own(Boolean, "controller.takeover.enable", "false", nil,
 		"Allows kserver to take over the quorum of an Apache Kafka cluster once it runs on a majority of the voters. There is no way back.")),
 	own(List, initialControllersKey, "", emptyable(),
-		"Initial voters of a new cluster, as in kafka-storage.sh format: ID@HOST:PORT[:DIRECTORY] separated by commas (--initial-controllers), standalone for this node alone (--standalone), or none for a node that only joins (--no-initial-controllers). An existing cluster keeps its voters. A controller gives its directory a random id, but can also be removed and added under DIRECTORY."),
+		"Initial voters of a new cluster, as in kafka-storage.sh format: ID@HOST:PORT[:DIRECTORY] separated by commas "+
+			"(--initial-controllers), standalone for this node alone (--standalone), or none for a node that only joins "+
+			"(--no-initial-controllers). An existing cluster keeps its voters. "+
+			"A controller gives its directory a random id, but can also be removed and added under DIRECTORY."),
 	own(String, initialReleaseKey, "4.4", choice("3.9", "4.0", "4.1", "4.2", "4.3", "4.4"),
 		"Kafka release whose metadata.version and feature levels a new cluster gets, as in kafka-storage.sh format --release-version. Apache Kafka brokers of an earlier release cannot join the cluster. Set the same value on all controllers. An existing cluster keeps its levels."),
 	own(Password, initialUsersKey, null, nil,

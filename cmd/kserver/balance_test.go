@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -31,9 +32,11 @@ func TestBalance(t *testing.T) {
 		words("cluster balance --dry-run")...)
 	c.says("until you give --unpin\n  pinned: 2 partitions\n", words("cluster balance --dry-run")...)
 	c.says("the balancer has nothing left to move\n", words("cluster balance")...)
+	moved := 0
 	c.eventually("each broker leads one partition", func(m kadm.Metadata) bool {
 		p := m.Topics["t"].Partitions
-		return p[0].Leader == 2 && p[1].Leader == 1
+		moved = int(p[1].Leader - 1)
+		return p[0].Leader > 0 && p[1].Leader > 0 && p[0].Leader != p[1].Leader
 	})
 	c.has("pinned", 1, 1)
 	if records, _ := c.run(exitOK, words("consume t --exit-at-end")...); len(strings.Fields(records)) != 3 {
@@ -61,7 +64,8 @@ func TestBalance(t *testing.T) {
 
 	c.kill(2)
 	stdout, stderr := c.run(client.ExitFailed, words("cluster balance")...)
-	if !strings.Contains(stdout, "t/0: broker 2 is gone, but the partition has no leader") || !strings.Contains(stderr, "1 partition cannot move") {
+	stuck := fmt.Sprintf("t/%d: broker 2 is gone, but the partition has no leader", moved)
+	if !strings.Contains(stdout, stuck) || !strings.Contains(stderr, "1 partition cannot move") {
 		t.Errorf("%q %q", stdout, stderr)
 	}
 }

@@ -88,7 +88,8 @@ func TestBalanceTraffic(t *testing.T) {
 func TestRackTraffic(t *testing.T) {
 	t.Parallel()
 	c := zonedCluster(t)
-	if _, notes := c.run(exitOK, words("topic create t --replicas 2 -c leader.preferred.racks=b,x")...); !strings.Contains(notes, `the rack "x"`) {
+	_, notes := c.run(exitOK, words("topic create t --replicas 2 -c leader.preferred.racks=b,x")...)
+	if !strings.Contains(notes, `the rack "x"`) {
 		t.Errorf("the unknown rack is not named: %q", notes)
 	}
 	c.says(`t (no broker in ["x"])`, words("cluster health")...)
@@ -98,7 +99,8 @@ func TestRackTraffic(t *testing.T) {
 	c.says("0 partitions could get a new leader", words("partition elect t --dry-run")...)
 	c.keepProducing("t", 0)
 	for name, rack := range map[string]string{"near": "a", "lost": ""} {
-		c.keepClient(func(ctx context.Context, cl *kgo.Client) { cl.PollFetches(ctx) }, kgo.ConsumeTopics("t"), kgo.ClientID(name), kgo.Rack(rack))
+		poll := func(ctx context.Context, cl *kgo.Client) { cl.PollFetches(ctx) }
+		c.keepClient(poll, kgo.ConsumeTopics("t"), kgo.ClientID(name), kgo.Rack(rack))
 	}
 	follower, leader := &c.running[1].Requests().Metrics.Racks, &c.running[2].Requests().Metrics.Racks
 	c.eventually("both consumers have read records", func(kadm.Metadata) bool {

@@ -59,9 +59,9 @@ func (b *Balancer) evenTraffic(changes *elect.Plan, m *operations.Measurement) (
 		rates[p.Topic] += p.Rate
 	}
 	for _, move := range result.Moves {
-		p := names[move.Partition]
+		p, from := names[move.Partition], measured.Partitions[move.Partition].Leader
 		moved[p.Topic] = true
-		report.Moves = append(report.Moves, operations.LeaderMove{PartitionRate: p, From: measured.Partitions[move.Partition].Leader, To: move.To[0]})
+		report.Moves = append(report.Moves, operations.LeaderMove{PartitionRate: p, From: from, To: move.To[0]})
 		if t, _ := image.Topic(p.Topic); !slices.Equal(move.From, move.To) {
 			records = append(records, changes.BeginReassignment(t, p.Index, move.To))
 		}

@@ -189,7 +189,8 @@ func TestUnmetRacksAreNamed(t *testing.T) {
 	s.preferRacks("fine", "a,c")
 	var h operations.Health
 	judgeLeaderRacks(s.draft, &h)
-	if got := fmt.Sprint(h.UnmetRacks.Items); got != "[{elsewhere [] 2} {typo [bb] 0}]" || len(h.Warnings) != 2 || !strings.Contains(h.Warnings[0], `"bb"`) {
+	got := fmt.Sprint(h.UnmetRacks.Items)
+	if got != "[{elsewhere [] 2} {typo [bb] 0}]" || len(h.Warnings) != 2 || !strings.Contains(h.Warnings[0], `"bb"`) {
 		t.Errorf("%s %q", got, h.Warnings)
 	}
 }
@@ -198,7 +199,8 @@ func TestLeaderRacksNeedUpgradedBrokers(t *testing.T) {
 	s := newStage(t, 1)
 	s.write(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2}})
 	set := map[string]string{metadata.LeaderRacksKey: "a"}
-	if err := CheckDeclared(s.draft, nil, set); err == nil || !strings.Contains(err.Message, "Broker 2") || CheckDeclared(s.draft, set, set) != nil {
+	err := CheckDeclared(s.draft, nil, set)
+	if err == nil || !strings.Contains(err.Message, "Broker 2") || CheckDeclared(s.draft, set, set) != nil {
 		t.Error(err)
 	}
 }

@@ -39,10 +39,11 @@ func judgeLeaderRacks(image *metadata.MetadataImage, h *operations.Health) {
 		}
 	}
 	if names := slices.Sorted(maps.Keys(unknown)); len(names) > 0 {
-		h.Warnings = append(h.Warnings, fmt.Sprintf("%s names racks that no broker has: %q", metadata.LeaderRacksKey, names[:min(len(names), maxNamedRacks)]))
+		names = names[:min(len(names), maxNamedRacks)]
+		h.Warnings = append(h.Warnings, fmt.Sprintf("%s names racks that no broker has: %q", metadata.LeaderRacksKey, names))
 	}
 	if stranded > 0 {
-		h.Warnings = append(h.Warnings, fmt.Sprintf("some partitions have no replica in their %s, so they are led from other racks", metadata.LeaderRacksKey))
+		h.Warnings = append(h.Warnings, "some partitions have no replica in their "+metadata.LeaderRacksKey+", so they are led from other racks")
 	}
 }
 

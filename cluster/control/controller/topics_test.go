@@ -270,11 +270,13 @@ func TestPlacement(t *testing.T) {
 		0: "Invalid replication factor 0: the replication factor must be positive.",
 		7: "The target replication factor of 7 cannot be reached because only 6 broker(s) are registered or some brokers have all their log directories cordoned.",
 	} {
-		if _, err := c.newPlacer(image).add(&metadata.Topic{}, 1, factor); err == nil || err.Code != protocol.InvalidReplicationFactor || err.Message != message {
+		_, err := c.newPlacer(image).add(&metadata.Topic{}, 1, factor)
+		if err == nil || err.Code != protocol.InvalidReplicationFactor || err.Message != message {
 			t.Errorf("factor %d: %v", factor, err)
 		}
 	}
-	if _, err := c.newPlacer(metadata.NewImage("c")).add(&metadata.Topic{}, 1, 1); err == nil || !strings.HasPrefix(err.Message, "All brokers are currently fenced") {
+	_, err = c.newPlacer(metadata.NewImage("c")).add(&metadata.Topic{}, 1, 1)
+	if err == nil || !strings.HasPrefix(err.Message, "All brokers are currently fenced") {
 		t.Errorf("no brokers: %v", err)
 	}
 	// A manual assignment to only a fenced broker is refused, because no replica could lead.

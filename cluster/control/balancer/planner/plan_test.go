@@ -406,11 +406,11 @@ func large(partitions int) map[string]func() *Cluster {
 		return filled(rand.New(rand.NewPCG(1, 5)), all, used, partitions, 3)
 	}
 	return map[string]func() *Cluster{
-		"doubled":                     func() *Cluster { return fill(racks("a"), 50) },
-		"racks are ignored":           func() *Cluster { return fill(racks("abcd"), 100) },
-		"unequal racks, doubled":      func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, 30) },
-		"one topic, doubled":          func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, partitions) },
-		"tiny topics, doubled":        func() *Cluster { return striped(racks("abc"), 48, partitions, 2) },
+		"doubled":                func() *Cluster { return fill(racks("a"), 50) },
+		"racks are ignored":      func() *Cluster { return fill(racks("abcd"), 100) },
+		"unequal racks, doubled": func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, 30) },
+		"one topic, doubled":     func() *Cluster { return striped(racks("aabbbcaabc"), 50, partitions, partitions) },
+		"tiny topics, doubled":   func() *Cluster { return striped(racks("abc"), 48, partitions, 2) },
 		"unequal racks, two replicas": func() *Cluster {
 			return filled(rand.New(rand.NewPCG(1, 5)), brokers("aaabbc"), 6, partitions, 2)
 		},

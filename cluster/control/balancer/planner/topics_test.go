@@ -100,7 +100,8 @@ func (c *Cluster) requireTopicsSpread(t *testing.T, o Options) {
 			for _, to := range c.Brokers {
 				// Within its rack, only a disk can keep a replica from moving.
 				possible := active(to.ID) && to.Dirs == nil && to.Rack == c.Brokers[from].Rack && !slices.Contains(p.Replicas, to.ID)
-				if o.SpreadTopics && possible && !(p.Held && c.leaderOf(p) == from) && replicas[place{p.Topic, from}] > replicas[place{p.Topic, to.ID}]+1 {
+				held := p.Held && c.leaderOf(p) == from
+				if o.SpreadTopics && possible && !held && replicas[place{p.Topic, from}] > replicas[place{p.Topic, to.ID}]+1 {
 					t.Fatalf("%+v could move from broker %d to %d: %v", p, from, to.ID, replicas)
 				}
 			}
