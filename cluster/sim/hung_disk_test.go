@@ -22,7 +22,7 @@ func busyCluster(s shape, overrides ...string) *world {
 		w.consume(partition{topicName, i})
 	}
 	w.await(30*time.Second, func() bool { return w.checks.logNamed(partition{topicName, 0}) != nil && w.whole() })
-	w.run(time.Second, nil)
+	w.run(3*time.Second, nil) // until the balancer has noted its brokers
 	return w
 }
 

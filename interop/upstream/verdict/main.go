@@ -1,4 +1,4 @@
-// Verdict compares a run of Apache Kafka's tests with the expected results. ../run.sh calls it, and ../README.md has the rules.
+// Command verdict compares a run of Apache Kafka's tests with the expected results. ../run.sh calls it, and ../README.md has the rules.
 //
 // The arguments are the directories of the run and of its repetitions, in order. Each has the files jobs and raw.tsv.
 // The exit code is 1 if the results are not as expected, and 2 if the files cannot be read or written.

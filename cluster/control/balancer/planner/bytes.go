@@ -124,7 +124,7 @@ func (p *planner) find(e *exchange) (large, small *partition) {
 	return nil, nil
 }
 
-// drop removes a partition from a list that bySize has sorted by weight. It shifts the shorter side, which is mostly empty.
+// drop removes a partition from a list that bySize has sorted by weight. It shifts the shorter side.
 func drop(sorted []*partition, part *partition) []*partition {
 	at, _ := slices.BinarySearchFunc(sorted, part, func(a, b *partition) int {
 		return cmp.Or(cmp.Compare(a.weight(), b.weight()), cmp.Compare(a.index, b.index))
