@@ -31,7 +31,7 @@ func newBalanceCommand(c *connection) *cobra.Command {
 			"and show the progress. The plan evens out each topic and the brokers' replicas, bytes and leaders, spreads replicas over\n" +
 			"racks, and replaces brokers that are gone. --dry-run shows the balancer's state and plan, and the partitions that cannot move.\n\n" +
 			"--traffic instead measures the bytes of producers and consumers, and moves a few leaders away from the busiest broker if\n" +
-			"that lowers its traffic by 10 % or more. It copies no data. The balancer then leaves the leaders of the busy topics alone\n" +
+			"that lowers its traffic by 10 % or more. It copies no data. The balancer then leaves the leaders of these topics alone\n" +
 			"until brokers are added or removed, or you give --unpin.\n\n" +
 			"Partitions that you have assigned to brokers yourself are pinned: the balancer leaves them where they are until you\n" +
 			"give --unpin. This command needs kserver's controllers.",

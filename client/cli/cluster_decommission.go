@@ -160,7 +160,7 @@ func (m *decommission) check(ctx context.Context) error {
 	r := review{risks: slices.Concat(m.layout.leaderless(m.moves), m.weakened)}
 	unchecked := m.force || len(shrinking(m.moves)) > 0 // by the controller, which would refuse
 	if unchecked || !m.layout.hasStates {
-		r.risks = append(r.risks, m.layout.overfull(m.moves, nil, m.disks)...)
+		r.risks = append(r.risks, m.layout.reviewDisks(m.moves, nil, m.disks).all()...)
 	}
 	// A decommission that has begun was checked then. A problem that came up since only delays it, unless
 	// this run would drop replicas.

@@ -60,7 +60,7 @@ func newDrainCommand(c *connection) *cobra.Command {
 		if err := d.plan(ctx); err != nil {
 			return err
 		}
-		if err := verdict(s.out, review{risks: d.layout.overfull(d.moves, nil, d.disks)}, o.force); err != nil {
+		if err := verdict(s.out, review{risks: d.layout.reviewDisks(d.moves, nil, d.disks).all()}, o.force); err != nil {
 			return err
 		}
 		warnAll(s.out, d.weakened)

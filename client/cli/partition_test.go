@@ -102,7 +102,7 @@ func TestReview(t *testing.T) {
 		"unknown space":   {to: []int32{1, 4}, disk4: []kadm.DescribedLogDir{disk(4, -1)}},
 		"full disk":       {to: []int32{1, 4}, disk4: []kadm.DescribedLogDir{disk(4, 0)}, risk: "broker 4 has no free disk space"},
 		"cordoned": {to: []int32{1, 4}, disk4: []kadm.DescribedLogDir{{Broker: 4, Dir: "/a", UsableBytes: 900 * mib, IsCordoned: true}},
-			risk: "broker 4 takes no new replicas, because it is cordoned"},
+			error: "broker 4 takes no new replicas, because it is cordoned"},
 		"small disk": {to: []int32{1, 4}, disk4: []kadm.DescribedLogDir{disk(4, 105*mib)},
 			risk: "broker 4 has 105 MiB of free disk space, too little for 100 MiB"},
 		"space is promised": {to: []int32{1, 4}, disk4: []kadm.DescribedLogDir{disk(4, 150*mib, -1, 20*mib)},

@@ -24,6 +24,9 @@ type review struct {
 	risks  []string // --force accepts these
 }
 
+// all returns every finding, for a plan that is only a forecast: the balancer may choose other brokers.
+func (r review) all() []string { return slices.Concat(r.errors, r.risks) }
+
 // verdict returns the refusal of the plan, or prints the risks as warnings if force is true.
 func verdict(out *output, r review, force bool) error {
 	switch {
@@ -54,9 +57,9 @@ func abridge(findings []string) []string {
 
 // review runs all checks on a plan that an operator has written. dirs has the log directories that it names.
 func (l *layout) review(moves []move, dirs map[replica]string, d disks, minISR map[string]int) review {
-	r := l.reviewTargets(moves)
-	r.errors = append(r.errors, d.unknownDirs(dirs)...)
-	r.risks = slices.Concat(r.risks, l.leaderless(moves), l.weakened(moves, minISR), l.overfull(moves, dirs, d))
+	r, space := l.reviewTargets(moves), l.reviewDisks(moves, dirs, d)
+	r.errors = slices.Concat(r.errors, d.unknownDirs(dirs), space.errors)
+	r.risks = slices.Concat(r.risks, l.leaderless(moves), l.weakened(moves, minISR), space.risks)
 	return r
 }
 
@@ -135,10 +138,11 @@ func (l *layout) weakened(moves []move, minISR map[string]int) (risks []string) 
 	return risks
 }
 
-// overfull returns a finding for each broker or log directory that has no room for its new replicas. It
+// reviewDisks finds the brokers and log directories that are cordoned, or have no room for their new replicas. It
 // also counts the reassignments in progress, so d must describe those partitions too. It does not count
 // the space that moves free, because a replica is deleted only after its successor is complete.
-func (l *layout) overfull(moves []move, dirs map[replica]string, d disks) (risks []string) {
+func (l *layout) reviewDisks(moves []move, dirs map[replica]string, d disks) review {
+	var cordons, risks []string
 	type space struct {
 		broker int32
 		dir    string // empty for any
@@ -171,7 +175,7 @@ func (l *layout) overfull(moves []move, dirs map[replica]string, d disks) (risks
 		switch free, largest, known := d.free(at.broker, at.dir); {
 		case !known:
 		case d.cordoned(at.broker, at.dir):
-			risks = append(risks, where+" takes no new replicas, because it is cordoned (cordoned.log.dirs)")
+			cordons = append(cordons, where+" takes no new replicas, because it is cordoned (cordoned.log.dirs)")
 		case free == 0:
 			risks = append(risks, where+" has no free disk space for new replicas")
 		case n.total > free/100*usablePercent:
@@ -181,8 +185,9 @@ func (l *layout) overfull(moves []move, dirs map[replica]string, d disks) (risks
 			risks = append(risks, fmt.Sprintf("%s has no log directory with room for a replica of %s", where, byteSize(n.largest)))
 		}
 	}
+	slices.Sort(cordons)
 	slices.Sort(risks)
-	return risks
+	return review{cordons, risks}
 }
 
 // cordoned reports whether a broker's log directory is cordoned or, if dir is empty, all that are online.

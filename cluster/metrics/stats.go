@@ -10,8 +10,8 @@ type Stats struct {
 	Saturated []string // resources that clients wait for, sorted
 	// CertificatesExpire is the earliest expiry of a certificate that a listener needs, or zero if there is none.
 	CertificatesExpire time.Time
-	// CertificateNotice is how long before that its renewal is overdue.
-	CertificateNotice time.Duration
+	// OverdueExpiry is the earliest expiry among those whose renewal is overdue, or zero.
+	OverdueExpiry time.Time
 }
 
 // Stats returns the current conditions. Any goroutine may call it.
@@ -19,7 +19,11 @@ func (src *Sources) Stats() Stats {
 	var s Stats
 	for _, e := range src.Expiries {
 		if e.Required && (s.CertificatesExpire.IsZero() || e.Until.Before(s.CertificatesExpire)) {
-			s.CertificatesExpire, s.CertificateNotice = e.Until, e.Notice
+			s.CertificatesExpire = e.Until
+		}
+		overdue := e.Required && time.Until(e.Until) < e.Notice
+		if overdue && (s.OverdueExpiry.IsZero() || e.Until.Before(s.OverdueExpiry)) {
+			s.OverdueExpiry = e.Until
 		}
 	}
 	for resource, yes := range src.Saturated() {

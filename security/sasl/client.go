@@ -36,7 +36,7 @@ var clients = map[string]func(scram.Auth) Client{
 // setting, or "" if it is not set.
 func NewClient(mechanism string, j JAAS, setting func(key string) string) (Client, error) {
 	const urlKey = "sasl.oauthbearer.token.endpoint.url"
-	if mechanism == OAuthBearer && setting(urlKey) == "" && len(j.withPrefix(unsecuredLogin)) > 0 {
+	if mechanism == OAuthBearer && setting(urlKey) == "" && j.asksForUnsecuredTokens() {
 		return newUnsecuredClient(j)
 	}
 	if mechanism == OAuthBearer {

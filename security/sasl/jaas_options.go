@@ -44,6 +44,9 @@ func (j JAAS) Unused() (notices []string) {
 
 // whyUnused returns the reason why an option has no effect, or "" if it has an effect.
 func (j JAAS) whyUnused(option string) string {
+	if j.Mechanism == OAuthBearer && strings.HasPrefix(option, unsecuredLogin) && !j.asksForUnsecuredTokens() {
+		return "with clientId, tokens come from the provider"
+	}
 	reason := "kserver does not know this option"
 	for _, known := range obeyedOptions[j.Mechanism] {
 		if option == known || strings.HasSuffix(known, "_") && strings.HasPrefix(option, known) {

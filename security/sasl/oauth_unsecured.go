@@ -24,6 +24,11 @@ func MakesUnsecuredTokens(c Client) bool {
 	return unsecured
 }
 
+// asksForUnsecuredTokens reports whether a module has options for unsigned tokens, and none for a provider.
+func (j JAAS) asksForUnsecuredTokens() bool {
+	return len(j.withPrefix(unsecuredLogin)) > 0 && j.Options["clientId"] == ""
+}
+
 // unsecuredTokens makes a new token for each login.
 type unsecuredTokens struct {
 	claims map[string]any

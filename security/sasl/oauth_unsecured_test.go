@@ -29,7 +29,7 @@ func TestUnsecuredTokens(t *testing.T) {
 		`@StringClaim_sub="a" @NumberClaim_n="x"`:      "not a number",
 		`@StringClaim_sub="a" @NumberClaim_exp="1"`:    "cannot be set",
 		`@StringClaim_sub="a" @LifetimeSeconds="soon"`: "positive number",
-		`clientId="a"`: "token.endpoint.url is required",
+		`clientId="a" @StringClaim_sub="a"`:            "token.endpoint.url is required",
 	} {
 		if _, err := unsecuredClient(t, options); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", options, err, want)

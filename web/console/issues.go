@@ -59,7 +59,7 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 		for _, resource := range f.Saturated {
 			add(false, "/node", "This broker", "Broker %d is saturated, which delays clients: %s.", id, saturated(resource))
 		}
-		if left := time.Until(f.CertificatesExpire); !f.CertificatesExpire.IsZero() && left < f.CertificateNotice {
+		if left := time.Until(f.OverdueExpiry); !f.OverdueExpiry.IsZero() {
 			if left < 0 {
 				add(true, "/node", "This broker", "A certificate of broker %d has expired: clients reject it.", id)
 			} else {

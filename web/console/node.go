@@ -26,9 +26,9 @@ type Node interface {
 
 // Stats has the conditions of a broker that the console warns about.
 type Stats struct {
-	Saturated          []string      // resources that clients wait for
-	CertificatesExpire time.Time     // earliest expiry of this node's certificates; zero if it has none
-	CertificateNotice  time.Duration // how long before that its renewal is overdue
+	Saturated          []string  // resources that clients wait for
+	CertificatesExpire time.Time // earliest expiry of this node's certificates; zero if it has none
+	OverdueExpiry      time.Time // the same for those whose renewal is overdue
 }
 
 // Certificates returns the earliest expiry date of the node's certificates, or "" if it has none.

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -12,11 +13,9 @@ import (
 )
 
 const (
-	// noteHeld marks a topic whose leaders were chosen by their traffic. The balancer leaves all of them alone:
-	// it would otherwise make up for a leader that has moved by moving another busy one back.
+	// noteHeld marks a topic in which a leader was moved for its traffic. The balancer leaves all its leaders alone:
+	// it would otherwise make up for that one by moving another back.
 	noteHeld = "held"
-	// A topic is held if a leader of it has moved, or if it has at least heldPercent of a broker's mean traffic.
-	heldPercent = 1
 	// maxRate is far above the bytes per second of any broker, and keeps sums from overflowing.
 	maxRate = 1 << 40
 )
@@ -46,29 +45,21 @@ func (b *Balancer) evenTraffic(changes *elect.Plan, m *operations.Measurement) (
 	mean := total / int64(max(1, len(result.Before)))
 	if b.returning(image, names) > mean*planner.MinGainPercent/100 {
 		return nil, nil, protocol.Errorf(protocol.PreferredLeaderNotAvailable, "Busy partitions are not led by their preferred leaders, "+
-			"so the traffic will shift again. Try again when those have returned. %s", b.pause)
+			"so the traffic will shift again. %s", cmp.Or(b.pause, "Try again in a minute, or see kserver partition elect --all."))
 	}
 	if result.Cause >= 0 {
 		report.Cause = &names[result.Cause]
 	}
-	if len(result.Moves) == 0 {
-		return nil, report, nil
-	}
-	rates, moved := map[string]int64{}, map[string]bool{}
-	for _, p := range names {
-		rates[p.Topic] += p.Rate
-	}
+	held := map[string]bool{}
 	for _, move := range result.Moves {
 		p, from := names[move.Partition], measured.Partitions[move.Partition].Leader
-		moved[p.Topic] = true
 		report.Moves = append(report.Moves, operations.LeaderMove{PartitionRate: p, From: from, To: move.To[0]})
-		if t, _ := image.Topic(p.Topic); !slices.Equal(move.From, move.To) {
+		t, _ := image.Topic(p.Topic)
+		if !slices.Equal(move.From, move.To) {
 			records = append(records, changes.BeginReassignment(t, p.Index, move.To))
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(rates)) {
-		if t, _ := image.Topic(name); moved[name] || rates[name] >= mean*heldPercent/100 {
-			records = append(records, image.TopicNotes(t).Set(noteHeld, ""))
+		if !held[t.Name] {
+			held[t.Name], records = true, append(records, image.TopicNotes(t).Set(noteHeld, ""))
 		}
 	}
 	return records, report, nil

@@ -225,11 +225,11 @@ func (s *stage) trafficOn(leader int32, topic string) (m operations.Measurement)
 func TestBalancerKeepsLeadersChosenByTraffic(t *testing.T) {
 	s := newStage(t, 3)
 	s.create("busy", 9, 3)
-	s.create("idle", 4, 3)
+	s.create("idle", 5, 3)
 	s.run(time.Minute)
 	m := s.trafficOn(1, "busy")
 	m.Partitions = append(m.Partitions, operations.PartitionRate{Partition: operations.Partition{Topic: "deleted"}, Rate: 1e6})
-	version := s.draft.Version
+	version, others := s.draft.Version, s.layout("idle")
 	if o := s.evenTraffic(m, true); o.Err != nil || len(o.Plan.Moves) != 2 || s.draft.Version != version {
 		t.Fatalf("a dry run: %+v", o)
 	}
@@ -239,7 +239,9 @@ func TestBalancerKeepsLeadersChosenByTraffic(t *testing.T) {
 	s.failOver()
 	s.order(operations.BalanceOnce)
 	s.run(10 * time.Minute)
-	s.expectLeaders("busy", "[1:1 2:4 3:4]")
+	if s.expectLeaders("busy", "[1:1 2:4 3:4]"); s.layout("idle") != others {
+		t.Errorf("the balancer has made up for the moves: another topic was on %s, and is on %s", others, s.layout("idle"))
+	}
 	if held := s.expectState(operations.BalancerBalanced, "").Held; held.Total != 1 || len(s.evenTraffic(m, false).Plan.Moves) > 0 {
 		t.Errorf("%+v are held, or a second run moves leaders", held)
 	}

@@ -68,7 +68,8 @@ type Partition struct {
 	Pin    Pin
 	// LeaderRacks is leader.preferred.racks. If there are replicas in these racks, the first of them is the preferred leader.
 	LeaderRacks []string
-	// Held is true if the leader was chosen by its traffic. It then moves only for the first four goals.
+	// Held is true if the leader was chosen by its traffic. It then moves only for the first four goals,
+	// and the last goal is given up.
 	Held bool
 }
 

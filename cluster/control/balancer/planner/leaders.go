@@ -39,6 +39,9 @@ func (p *planner) spreadLeaders() { p.levelTopics(firstByOne) }
 // only if it has more of them than the other, or gets one back. Chains across topics do the first, and chains
 // within a topic the second.
 func (p *planner) evenLeaders() {
+	if slices.ContainsFunc(p.partitions, func(part partition) bool { return part.Held }) {
+		return // the numbers are uneven on purpose, and to make up for that could move traffic back
+	}
 	g := newLeaderGraph(slices.Concat(p.topics...))
 	g.allows = func(part *partition, from, to *broker) bool {
 		return from.topics[part.topic].leaders > to.topics[part.topic].leaders
