@@ -16,12 +16,12 @@ const notHeld = math.MaxInt64
 // smaller than minISR (min.insync.replicas), or while the controller may elect a replica that has left the ISR (KIP-966). A follower's is
 // the leader's, capped at its own durable end offset.
 func (r *Replication) Advance(minISR int) bool {
-	at := min(r.durable, r.leaderHighWatermark)
+	at := min(r.durable, r.ceiling)
 	if r.leading {
 		if !r.EnoughInSync(minISR) || HasELR(r.partition) {
 			return false
 		}
-		if at = min(r.durable, r.heldAt); !planted.Is(planted.LeaderCommitsAlone) {
+		if !planted.Is(planted.LeaderCommitsAlone) {
 			at = min(at, r.followersSynced())
 		}
 	}
@@ -56,7 +56,7 @@ func (r *Replication) Durable() int64 { return r.durable }
 func (r *Replication) Acknowledgeable(secure bool) int64 {
 	end := r.durable
 	if r.leading {
-		end = min(end, r.heldAt)
+		end = min(end, r.ceiling)
 	}
 	if r.asLeader == nil || (secure && r.asLeader.drain == nil) {
 		return end
@@ -70,7 +70,7 @@ func (r *Replication) Acknowledgeable(secure bool) int64 {
 // Hold keeps a leader from acknowledging or exposing the records from an offset on, until Resume.
 func (r *Replication) Hold(offset int64) {
 	if r.leading {
-		r.heldAt = offset
+		r.ceiling = offset
 	}
 }
 

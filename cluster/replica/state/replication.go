@@ -26,10 +26,9 @@ type Replication struct {
 	durable int64
 	// highWatermark never rises above durable. Only Loaded and Truncated lower it.
 	highWatermark int64
-	// leaderHighWatermark is the one that this follower has last received in this epoch, or 0.
-	leaderHighWatermark int64
-	// heldAt is the offset of this leader's Hold, or notHeld.
-	heldAt int64
+	// ceiling is the offset that the high watermark may not rise above. For a leader it is that of its Hold, or notHeld. For a
+	// follower it is the leader's high watermark as last received in this epoch, or 0.
+	ceiling int64
 
 	asLeader *leaderState // nil when this broker does not lead, or has the only replica
 }
@@ -78,7 +77,7 @@ func (r *Replication) Lead(to *metadata.Partition, end, now int64) {
 	// without the replicas.
 	sameState := sameEpoch && r.partition.PartitionEpoch == to.PartitionEpoch
 	if !r.leading {
-		r.since, r.heldAt = to.LeaderEpoch, notHeld
+		r.since, r.ceiling = to.LeaderEpoch, notHeld
 	}
 	before := r.asLeader
 	if before == nil {
@@ -141,7 +140,9 @@ func (r *Replication) Synced(durable int64) { r.durable = durable }
 // Truncated sets the offsets after the log was truncated.
 func (r *Replication) Truncated(durable, highWatermark int64) {
 	r.durable, r.highWatermark = durable, highWatermark
-	r.leaderHighWatermark = min(r.leaderHighWatermark, highWatermark)
+	if !r.leading {
+		r.ceiling = min(r.ceiling, highWatermark)
+	}
 }
 
 // Restored records that the leader of epoch has filled its log up to end from the bucket. Earlier leaders have committed
@@ -158,7 +159,7 @@ func (r *Replication) LeaderResponded(epoch int32, highWatermark int64, fullISR 
 	if !r.followsIn(epoch) {
 		return false
 	}
-	r.leaderHighWatermark, r.leaderHasFullISR, r.leaderDamaged = highWatermark, fullISR, false
+	r.ceiling, r.leaderHasFullISR, r.leaderDamaged = highWatermark, fullISR, false
 	return true
 }
 
