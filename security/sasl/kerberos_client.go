@@ -101,7 +101,7 @@ type keytabLogin struct {
 	refusal error
 	retry   time.Time
 	backoff clock.Backoff
-	// eager makes the first request of a login carry pre-authentication; see noteHangUp.
+	// eager makes the first request of a login carry pre-authentication; see becomesEager.
 	eager atomic.Bool
 
 	// Only Renew uses these fields: the client that it has tested last, when, and the result.
@@ -130,7 +130,7 @@ func (o *keytabLogin) current() (*client.Client, error) {
 		if o.client != nil {
 			o.client.Destroy()
 		}
-		o.keys, o.client = keys, o.newClient(keys, realms)
+		o.keys, o.client = keys, o.newClient(keys, realms, o.eager.Load())
 		o.retry, o.backoff = time.Time{}, clock.Backoff{Min: time.Second, Max: time.Minute}
 	}
 	return o.client, nil
@@ -147,7 +147,7 @@ func (o *keytabLogin) loggedIn() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = c.AffirmLogin(); o.noteHangUp(err) {
+	if err = c.AffirmLogin(); o.becomesEager(c, err) {
 		return o.loggedIn()
 	}
 	o.mu.Lock()
@@ -160,26 +160,39 @@ func (o *keytabLogin) loggedIn() (*client.Client, error) {
 	return c, err
 }
 
-// noteHangUp reports whether a KDC has closed the connection without a response for the first time. ApacheDS does, because it cannot
-// decode the empty list of pre-authentication data that the library sends. Later clients fill that list at once. They do not from the
-// start, because a KDC that does not accept the guessed key type counts a failed login.
-func (o *keytabLogin) noteHangUp(err error) bool {
-	if !unreachable(err) || !strings.Contains(err.Error(), io.EOF.Error()) || o.eager.Swap(true) {
+// becomesEager reports whether the failed login err has shown that the KDC needs pre-authentication in the first request, and then
+// has c replaced. ApacheDS does: it hangs up, because it cannot decode the empty list that the library sends. Clients are not eager
+// from the start, because a KDC that does not accept the guessed key type counts a failed login.
+func (o *keytabLogin) becomesEager(c *client.Client, err error) bool {
+	if o.eager.Load() || !unreachable(err) || !strings.Contains(err.Error(), io.EOF.Error()) {
 		return false
+	}
+	if unreachable(o.tryLogin(c.Config, true)) {
+		return false // the proxy of a KDC that is down hangs up too, and then the tickets of c are needed
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.keys = nil
+	if !o.eager.Swap(true) {
+		o.keys = nil
+	}
 	return true
+}
+
+// tryLogin logs in with a client of its own, and discards the ticket.
+func (o *keytabLogin) tryLogin(realms *config.Config, eager bool) error {
+	keys, _ := o.keytab.read() // it falls back to the previous keys
+	c := o.newClient(keys, realms, eager)
+	defer c.Destroy()
+	return c.Login()
 }
 
 func unreachable(err error) bool {
 	return err != nil && strings.Contains(err.Error(), krberror.NetworkingError)
 }
 
-func (o *keytabLogin) newClient(keys *keytab.Keytab, realms *config.Config) *client.Client {
+func (o *keytabLogin) newClient(keys *keytab.Keytab, realms *config.Config, eager bool) *client.Client {
 	return client.NewWithKeytab(o.keytab.name.PrincipalNameString(), o.keytab.realm, anyVersion(keys), realms,
-		client.DisablePAFXFAST(true), client.AssumePreAuthentication(o.eager.Load()))
+		client.DisablePAFXFAST(true), client.AssumePreAuthentication(eager))
 }
 
 // anyVersion adds the newest keys under all small versions that a keytab lacks. The library insists on the version that the KDC names.
@@ -211,11 +224,8 @@ func (o *keytabLogin) Renew(ctx context.Context) error {
 		return err
 	}
 	if c != o.tested || unreachable(o.err) || time.Since(o.testedAt) >= testInterval {
-		keys, _ := o.keytab.read() // it falls back to the previous keys
-		test := o.newClient(keys, c.Config)
-		defer test.Destroy()
-		o.tested, o.testedAt, o.err = c, time.Now(), test.Login()
-		if o.noteHangUp(o.err) {
+		o.tested, o.testedAt, o.err = c, time.Now(), o.tryLogin(c.Config, o.eager.Load())
+		if o.becomesEager(c, o.err) {
 			return o.Renew(ctx)
 		}
 	}

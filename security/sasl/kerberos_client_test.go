@@ -53,19 +53,19 @@ func TestRefusedKeytabBacksOff(t *testing.T) {
 	}
 }
 
-// TestKDCThatNeedsPreauthentication imitates ApacheDS, which hangs up on a request with an empty list of pre-authentication data.
-func TestKDCThatNeedsPreauthentication(t *testing.T) {
+// loginAt returns a keytab's login at a KDC that refuses the requests that it responds to, and hangs up on the others.
+func loginAt(t *testing.T, responds func(*messages.ASReq) bool) *keytabLogin {
 	kdc, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer kdc.Close()
+	t.Cleanup(func() { kdc.Close() })
 	serve := func(conn net.Conn) {
 		defer conn.Close()
 		var size uint32
 		_ = binary.Read(conn, binary.BigEndian, &size)
 		request, _ := io.ReadAll(io.LimitReader(conn, int64(size)))
-		if req := new(messages.ASReq); req.Unmarshal(request) == nil && len(req.PAData) > 0 {
+		if req := new(messages.ASReq); req.Unmarshal(request) == nil && responds(req) {
 			refusal := messages.NewKRBError(types.NewPrincipalName(1, "krbtgt/R"), "R", errorcode.KDC_ERR_CLIENT_REVOKED, "")
 			response, _ := refusal.Marshal()
 			_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...))
@@ -79,10 +79,36 @@ func TestKDCThatNeedsPreauthentication(t *testing.T) {
 	conf := certificatestest.File(t, t.TempDir(), "krb5.conf",
 		"[libdefaults]\nudp_preference_limit = 1\n[realms]\nR = {\nkdc = ", kdc.Addr().String(), "\n}")
 	j := JAAS{Options: map[string]string{"principal": "node@R", "keyTab": writeKeytab(t, conf+".keytab", "node@R", "p")}}
-	logsIn, _ := newTicketClient(j, "kafka", conf)
-	renews, _ := newTicketClient(j, "kafka", conf)
-	_, _, err = logsIn.Authenticate(t.Context(), "broker")
-	if got := fmt.Sprint(err, renews.(Renewer).Renew(t.Context())); strings.Count(got, "CLIENT_REVOKED") != 2 {
+	login, err := newTicketClient(j, "kafka", conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return login.(*keytabLogin)
+}
+
+// TestKDCThatNeedsPreauthentication imitates ApacheDS, which hangs up on a request with an empty list of pre-authentication data.
+func TestKDCThatNeedsPreauthentication(t *testing.T) {
+	apacheDS := func(req *messages.ASReq) bool { return len(req.PAData) > 0 }
+	_, _, err := loginAt(t, apacheDS).Authenticate(t.Context(), "broker")
+	if got := fmt.Sprint(err, loginAt(t, apacheDS).Renew(t.Context())); strings.Count(got, "CLIENT_REVOKED") != 2 {
 		t.Errorf("the KDC has not decoded the requests: %s", got)
+	}
+}
+
+// The proxy of a KDC that is down hangs up on every request.
+func TestOutageOfTheKDCKeepsTheTickets(t *testing.T) {
+	login := loginAt(t, func(*messages.ASReq) bool { return false })
+	before, err := login.current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := login.Authenticate(t.Context(), "broker"); !unreachable(err) {
+		t.Errorf("a login: %v", err)
+	}
+	if err := login.Renew(t.Context()); !unreachable(err) {
+		t.Errorf("the test of the keytab: %v", err)
+	}
+	if after, _ := login.current(); after != before || login.eager.Load() {
+		t.Errorf("the client was replaced: %v; later logins guess the key type: %v", after != before, login.eager.Load())
 	}
 }
