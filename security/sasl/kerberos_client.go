@@ -101,8 +101,8 @@ type keytabLogin struct {
 	refusal error
 	retry   time.Time
 	backoff clock.Backoff
-	// eager makes the first request of a login carry pre-authentication; see becomesEager.
-	eager atomic.Bool
+	// eager makes the first request of a login carry pre-authentication; see becomesEager. It is final once the KDC has responded.
+	eager, responded atomic.Bool
 
 	// Only Renew uses these fields: the client that it has tested last, when, and the result.
 	tested   *client.Client
@@ -160,19 +160,23 @@ func (o *keytabLogin) loggedIn() (*client.Client, error) {
 	return c, err
 }
 
-// becomesEager reports whether the failed login err has shown that the KDC needs pre-authentication in the first request, and then
+// becomesEager reports whether the result of a login has shown that the KDC needs pre-authentication in the first request, and then
 // has c replaced. ApacheDS does: it hangs up, because it cannot decode the empty list that the library sends. Clients are not eager
 // from the start, because a KDC that does not accept the guessed key type counts a failed login.
 func (o *keytabLogin) becomesEager(c *client.Client, err error) bool {
-	if o.eager.Load() || !unreachable(err) || !strings.Contains(err.Error(), io.EOF.Error()) {
+	if !unreachable(err) {
+		o.responded.Store(true) // so a client that has tickets is never replaced
+	}
+	if o.responded.Load() || !strings.Contains(err.Error(), io.EOF.Error()) {
 		return false
 	}
 	if unreachable(o.tryLogin(c.Config, true)) {
-		return false // the proxy of a KDC that is down hangs up too, and then the tickets of c are needed
+		return false // the proxy of a KDC that is down hangs up too
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.eager.Swap(true) {
+	if !o.responded.Swap(true) {
+		o.eager.Store(true)
 		o.keys = nil
 	}
 	return true

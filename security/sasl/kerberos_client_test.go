@@ -95,20 +95,28 @@ func TestKDCThatNeedsPreauthentication(t *testing.T) {
 	}
 }
 
-// The proxy of a KDC that is down hangs up on every request.
+// The proxy of a KDC that is down hangs up too.
 func TestOutageOfTheKDCKeepsTheTickets(t *testing.T) {
-	login := loginAt(t, func(*messages.ASReq) bool { return false })
-	before, err := login.current()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := login.Authenticate(t.Context(), "broker"); !unreachable(err) {
-		t.Errorf("a login: %v", err)
-	}
-	if err := login.Renew(t.Context()); !unreachable(err) {
-		t.Errorf("the test of the keytab: %v", err)
-	}
-	if after, _ := login.current(); after != before || login.eager.Load() {
-		t.Errorf("the client was replaced: %v; later logins guess the key type: %v", after != before, login.eager.Load())
+	for name, responds := range map[string]func(request int32) bool{
+		"every request":      func(int32) bool { return false },
+		"the second request": func(request int32) bool { return request != 2 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var requests atomic.Int32
+			login := loginAt(t, func(*messages.ASReq) bool { return responds(requests.Add(1)) })
+			before, err := login.current()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, _, err := login.Authenticate(t.Context(), "broker"); unreachable(err) == responds(1) {
+				t.Errorf("a login: %v", err)
+			}
+			if err := login.Renew(t.Context()); !unreachable(err) {
+				t.Errorf("the test of the keytab: %v", err)
+			}
+			if after, _ := login.current(); after != before || login.eager.Load() {
+				t.Errorf("the client was replaced: %v; later logins guess the key type: %v", after != before, login.eager.Load())
+			}
+		})
 	}
 }
