@@ -274,7 +274,14 @@ func (l loader) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Seg
 			base = r.end
 		}
 		l.commits.CreatedSegment()
-		return []*segment.Segment{l.m.pool.New(l.path, base, l.nowMs())}, nil
+		empty := l.m.pool.New(l.path, base, l.nowMs())
+		if c.RecoveryPoint == 0 && c.LogStart > 0 { // the recovery point will rise to base, and CheckPresent will then expect a file
+			if err := empty.Materialize(); err != nil {
+				empty.Abandon()
+				return nil, err
+			}
+		}
+		return []*segment.Segment{empty}, nil
 	}
 	segments := make([]*segment.Segment, len(bases))
 	for i, base := range bases {

@@ -265,6 +265,29 @@ func TestCompactionOfARelaxedLogSurvivesPowerLoss(t *testing.T) {
 	must(t, errors.Join(again.Close(), m.Close()))
 }
 
+// The log start offset is durable at once, so a power loss may keep it and take all segments of a relaxed log.
+func TestLogOpensAgainAfterLosingItsUnsyncedSegments(t *testing.T) {
+	mem, cfg := vfs.NewMem(), testLogConfig()
+	cfg.FlushMessages = 1000
+	l := create(t, openManager(t, Config{FS: mem, Stepped: true}), testTP, cfg)
+	appendBatch(t, l, batchSpec{})
+	settle(t, l)
+	must(t, l.SetLogStartOffset(1))
+	for seed := range uint64(64) {
+		disk := mem.Crash(seed)
+		for start := range 3 {
+			m := openManager(t, Config{FS: disk, Stepped: true})
+			l, err := m.Reopen(testTP, testTID, cfg)
+			must(t, err)
+			if err := l.Load(); err != nil {
+				t.Fatalf("seed %d, start %d: %v", seed, start, err)
+			}
+			must(t, m.Checkpoint())
+			disk = disk.Crash(0)
+		}
+	}
+}
+
 func TestFailedRestartKeepsTheLogStart(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: vfs.NewFault(mem, vfs.Rule{Op: vfs.OpCreate, Glob: "*.log.tmp", Err: syscall.EMFILE}), Stepped: true})
