@@ -25,7 +25,9 @@ type checks struct {
 	newest *metadata.MetadataImage
 	// active holds the quorum leader of each epoch.
 	active map[int32]int32
-	logs   map[logID]*committedLog
+	// electedAt is when the newest of those leaders was first seen.
+	electedAt time.Duration
+	logs      map[logID]*committedLog
 	// onlyFault is set while the cluster has a single fault, and is the affected node.
 	onlyFault *machine
 	// ran holds the nodes that ran in the current event; only they can have violated an invariant.
@@ -319,9 +321,10 @@ func (c *checks) mayCompare(p *metadata.Partition) bool {
 }
 
 // inGrace reports whether a member of the ELR is down, and another has only just returned or cannot send heartbeats.
+// A new controller does not know when a broker returned, and counts from its own election.
 func (c *checks) inGrace(p *metadata.Partition) bool {
 	up := idset.Select(p.ELR, func(id int32) bool { return available(c.newest, p, id) })
-	return p.Leader == metadata.NoLeader && len(up) < len(p.ELR) && !c.allSteady(p)
+	return p.Leader == metadata.NoLeader && len(up) < len(p.ELR) && (!c.allSteady(p) || c.w.elapsed()-c.electedAt < evidence.StartGrace)
 }
 
 const uncleanEnabled = "unclean elections are enabled"
@@ -364,6 +367,6 @@ func (c *checks) quorum(m *machine) {
 		c.w.failf("nodes %d and %d both lead the quorum in epoch %d", other, s.Leader, s.Epoch)
 	} else if !ok {
 		c.w.counts.Elections++
-		c.active[s.Epoch] = s.Leader
+		c.active[s.Epoch], c.electedAt = s.Leader, c.w.elapsed()
 	}
 }
