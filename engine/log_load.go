@@ -275,7 +275,7 @@ func (l loader) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Seg
 		}
 		l.commits.CreatedSegment()
 		empty := l.m.pool.New(l.path, base, l.nowMs())
-		if c.RecoveryPoint == 0 && c.LogStart > 0 { // the recovery point will rise to base, and CheckPresent will then expect a file
+		if base > c.RecoveryPoint { // the recovery point will rise to base, and CheckPresent will then expect a file
 			if err := empty.Materialize(); err != nil {
 				empty.Abandon()
 				return nil, err

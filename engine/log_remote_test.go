@@ -461,3 +461,17 @@ func TestUnsyncedLogKeepsUploadedRecords(t *testing.T) {
 		}
 	}
 }
+
+// Once a checkpoint has the end of such a log, its remote part may be forgotten, and only a segment then shows that no file is lost.
+func TestInterruptedFirstRestartLeavesASegmentAfterTheLoad(t *testing.T) {
+	for operations := range 30 {
+		l := openTiered(t, vfs.NewMem())
+		l.fault.CrashAfter(operations)
+		_ = l.Unreplicated().RestartAt(10, 0, []EpochEntry{{}}, nil) // the crash may end it
+		again := openTiered(t, l.mem.Kill())
+		files, err := ondisk.ListLogFiles(again.mem, again.path)
+		if end := again.LogEndOffset(); end > 0 && !slices.Contains(files.Bases, end) {
+			t.Errorf("after %d operations, the log ends at %d and has the segments %v: %v", operations, end, files.Bases, err)
+		}
+	}
+}
