@@ -3,6 +3,7 @@ package interop
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -34,6 +35,10 @@ func TestToolsAndStreamsUnderThePolicy(t *testing.T) {
 		wantLines(t, line, r.Out+r.Err, want)
 	}
 	says(classTopics, "--create --topic orders", "Created")
+	protect := exec.CommandContext(testContext(t), suite.spec.Binary, "topic", "protect", "orders", "-b", everywhere)
+	if out, err := protect.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	says(classConfigs, "--alter --broker-defaults --add-config "+strings.Join(policy, ","), "Completed")
 
 	client := newKgoAt(t, everywhere)
