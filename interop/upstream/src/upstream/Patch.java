@@ -104,6 +104,8 @@ public final class Patch {
     private void saveWork() throws Exception {
         method(KAFKA + "common.test.junit.RaftClusterInvocationContext", "getDisplayName").insertAfter(
             "if (clusterConfig.clusterTypes().size() > 1) $_ = $_ + (isCombined ? \" layout=combined\" : \" layout=isolated\");");
+        // A case is known by its number, and the order of this set would differ from one JVM to the next.
+        method(KAFKA + "common.test.api.ClusterConfig", "clusterTypes").insertAfter("$_ = new java.util.TreeSet($_);");
         method(KAFKA + "common.config.AbstractConfig", "logAll").setBody(EMPTY);
         for (String name : List.of("init", "metricChange", "metricRemoval")) {
             method(KAFKA + "common.metrics.JmxReporter", name).setBody(EMPTY);
