@@ -105,7 +105,8 @@ func TestRackTraffic(t *testing.T) {
 	follower, leader := &c.running[1].Requests().Metrics.Racks, &c.running[2].Requests().Metrics.Racks
 	c.eventually("both consumers have read records", func(kadm.Metadata) bool {
 		_, notes := c.run(exitOK, "top")
-		return strings.HasSuffix(notes, `in all racks: "lost" of user "ANONYMOUS"`+"\n") && follower.Consumers[handlers.SameRack].Load() > 0
+		waited := follower.Consumers[handlers.SameRack].Load() > 100_000 // so many that some fetches have waited for theirs
+		return strings.HasSuffix(notes, `in all racks: "lost" of user "ANONYMOUS"`+"\n") && waited
 	})
 	if leader.Followers[handlers.OtherRack].Load() == 0 || leader.Consumers[handlers.UnknownRack].Load() == 0 ||
 		leader.Followers[handlers.SameRack].Load()+follower.Consumers[handlers.OtherRack].Load() > 0 {

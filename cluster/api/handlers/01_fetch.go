@@ -55,6 +55,7 @@ type delayedFetch struct {
 	minBytes, maxBytes int64
 	maxWait            time.Duration
 	rack               string               // the consumer's rack if replica selection is rack-aware, else ""
+	distance           Distance             // of the sender
 	parts              []*replica.Partition // by index of ctx.Partitions; nil when not found
 	found              int                  // number of non-nil parts, plus the session's unchanged partitions
 	errs               []*protocol.Error    // the error for each nil entry in parts
@@ -190,6 +191,7 @@ func (f *delayedFetch) readHead() {
 	} else if len(req.Rack) > 0 && f.b.Replicas.RackAware() {
 		f.rack = string(req.Rack)
 	}
+	f.distance = f.senderDistance()
 	*h = session.Head{
 		SessionID: req.SessionID, SessionEpoch: req.SessionEpoch, UsesTopicID: req.Version >= 13,
 		Isolation: isolation, Partitions: h.Partitions[:0], Forgotten: h.Forgotten[:0],

@@ -16,8 +16,9 @@ const (
 // RackTraffic counts the record bytes that a broker has sent, by Distance.
 type RackTraffic struct{ Followers, Consumers [Distances]atomic.Int64 }
 
-// distance returns the distance of the sender of a fetch. A consumer names its rack, and a follower has registered its own.
-func (f *delayedFetch) distance() Distance {
+// senderDistance returns the distance of the sender of a fetch. A consumer names its rack, and a follower has registered its own.
+// It reads the request's buffer, which is reused once the fetch waits.
+func (f *delayedFetch) senderDistance() Distance {
 	own, same := f.b.Configs.Rack, string(f.req.Rack) == f.b.Configs.Rack
 	known := len(f.req.Rack) > 0
 	if f.req.ReplicaID >= 0 {
@@ -41,7 +42,7 @@ func (f *delayedFetch) countSent(bytes int) {
 		counters = &f.b.Metrics.Racks.Followers
 	}
 	if bytes > 0 {
-		counters[f.distance()].Add(int64(bytes))
+		counters[f.distance].Add(int64(bytes))
 	}
 }
 
