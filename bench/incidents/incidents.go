@@ -25,13 +25,16 @@ func (in incident) roles() []role {
 	return roles
 }
 
+// vanishTimeout is above the 190 s for which a franz-go producer may dial only the vanished host; see bench/results/incidents.md.
+const vanishTimeout = 5 * time.Minute
+
 const epochs = "%.0f leader epochs on 128 partitions"
 
 var incidents = []incident{
 	{name: "kill", title: "`kill -9` of a leader", steps: killLeader},
 	{name: "kill-dedicated", title: "`kill -9` of a leader, with a dedicated controller", steps: killLeader, dedicated: true},
-	{name: "vanish", title: "a leader's host vanishes", steps: vanish, resumeTimeout: 2 * time.Minute},
-	{name: "vanish-all", title: "a host vanishes; only `acks=all`", steps: vanish, resumeTimeout: 2 * time.Minute, onlyAcksAll: true},
+	{name: "vanish", title: "a leader's host vanishes", steps: vanish, resumeTimeout: vanishTimeout},
+	{name: "vanish-all", title: "a host vanishes; only `acks=all`", steps: vanish, resumeTimeout: vanishTimeout, onlyAcksAll: true},
 	{name: "pauses", title: "a leader pauses three times for 2 s", steps: pauses},
 	{name: "heartbeats", title: "a leader's heartbeats are dropped for 4 s", steps: dropHeartbeats},
 	{name: "short-cut", title: "a leader is cut from the controllers for 4 s", steps: cutFromControllers(4 * time.Second)},
