@@ -168,6 +168,6 @@ func (c *comparison) counts() string {
 		"%d differ in text or order, %d documented, %d harmless, %d noticeable, %d unexplained; "+
 		"not applicable: %d internal, %d refused, %d skipped; %d not as listed",
 		kinds["pass"], applying, onRepetition,
-		kinds["text"]+kinds["order"], kinds["documented"], kinds["harmless"], kinds["noticeable"], kinds["fail"]+kinds["panic"],
-		kinds["internal"], kinds["refused"], kinds["skipped"], deviating)
+		kinds["text"]+kinds["order"], kinds["documented"], kinds["harmless"]+kinds["chance"], kinds["noticeable"],
+		kinds["fail"]+kinds["panic"], kinds["internal"], kinds["refused"], kinds["skipped"], deviating)
 }

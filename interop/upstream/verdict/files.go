@@ -95,7 +95,7 @@ func readKnown(path string) ([]explanation, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		if !slices.Contains([]string{"internal", "documented", "harmless", "noticeable"}, row[1]) {
+		if !slices.Contains([]string{"internal", "documented", "harmless", "chance", "noticeable"}, row[1]) {
 			return nil, fmt.Errorf("%s: %q is not a kind of failure", path, row[1])
 		}
 		known = append(known, explanation{names, row[1]})
@@ -124,8 +124,8 @@ func readJobs(dir string) ([]job, error) {
 	return jobs, nil
 }
 
-// readResults reads what Results.java wrote, and gives each known failure its kind.
-func readResults(dir string, known []explanation) (results, error) {
+// readResults reads what Results.java wrote, and gives each known failure its kind. A pass by chance counts as the expected failure.
+func readResults(dir string, known []explanation, expected results) (results, error) {
 	rows, err := readTable(filepath.Join(dir, "raw.tsv"), 6, 6)
 	if err != nil {
 		return nil, err
@@ -140,6 +140,9 @@ func readResults(dir string, known []explanation) (results, error) {
 			if r.kind == "fail" && e.names.MatchString(name) {
 				r.kind = e.kind
 			}
+		}
+		if r.kind == "pass" && expected[name].kind == "chance" {
+			r = expected[name]
 		}
 		// Overloaded methods share a name. The pass of one must not hide the failure of another.
 		if earlier, ok := all[name]; !ok || earlier.kind == "pass" || r.unexplained() {

@@ -76,11 +76,11 @@ func load(opts options, dirs []string) (*comparison, error) {
 	if c.jobs, err = readJobs(dirs[0]); err != nil {
 		return nil, err
 	}
-	if c.actual, err = readResults(dirs[0], known); err != nil {
+	if c.actual, err = readResults(dirs[0], known, c.expected); err != nil {
 		return nil, err
 	}
 	for _, dir := range dirs[1:] {
-		repeated, err := readResults(dir, known)
+		repeated, err := readResults(dir, known, c.expected)
 		if err != nil {
 			return nil, err
 		}

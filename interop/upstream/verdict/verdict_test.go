@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	listed = "T.a\tpass\nT.known-1\tharmless\tf:1\nOther.a\tpass\n"
+	listed = "T.a\tpass\nT.known-1\tharmless\tf:1\nOther.a\tpass\nU.lucky\tchance\tf:1\n"
 
 	passA = "T.a case pass -;"
 	failA = "T.a case fail f:9;"
@@ -56,6 +56,9 @@ func TestJudge(t *testing.T) {
 		{name: "unlisted failure with a known name", runs: []string{passA + known + "T.known-2 case fail f:1;"}, output: "FAIL T.known-2"},
 		{name: "difference passes", runs: []string{passA + "T.known-1 case pass -;"}, output: "FAIL T.known-1: pass"},
 		{name: "difference moves", runs: []string{passA + "T.known-1 case fail f:2;"}, output: "FAIL T.known-1: harmless (f:2)"},
+		{name: "passes by chance", jobs: "U", runs: []string{"U.lucky case pass -;"}, ok: true, output: "0 of 1 cases that apply passed"},
+		{name: "fails by chance", jobs: "U", runs: []string{"U.lucky case fail f:1;"}, ok: true, output: "1 harmless"},
+		{name: "fails elsewhere than by chance", jobs: "U", runs: []string{"U.lucky case fail f:2;"}, output: "FAIL U.lucky: chance (f:2)"},
 		{name: "shared name", runs: []string{failA + passA + known}, output: "FAIL T.a"},
 
 		{name: "repeat a method", opts: options{repeat: true}, runs: []string{failA + known}, ok: true, output: "org.apache.kafka.T#a jaas\n"},
@@ -70,13 +73,13 @@ func TestJudge(t *testing.T) {
 		{name: "rewrite refuses a failure", opts: options{rewrite: true}, runs: []string{failA + known}, output: "nothing was rewritten"},
 		{
 			name: "rewrite", opts: options{rewrite: true}, runs: []string{"T.b case pass -;T.known-1 case fail f:2;"}, ok: true,
-			output: "CHANGED T.a: absent", file: "\nOther.a\tpass\nT.b\tpass\nT.known-1\tharmless\tf:2\n",
+			output: "CHANGED T.a: absent", file: "\nOther.a\tpass\nT.b\tpass\nT.known-1\tharmless\tf:2\nU.lucky\tchance\tf:1\n",
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			opts := test.opts
 			opts.expectedPath = write(t, t.TempDir(), "expected.tsv", listed)
-			opts.knownPath = write(t, t.TempDir(), "known.tsv", "known\tharmless\ta reason\n")
+			opts.knownPath = write(t, t.TempDir(), "known.tsv", "known\tharmless\ta reason\nlucky\tchance\ta reason\n")
 			var dirs []string
 			for _, rows := range test.runs {
 				dirs = append(dirs, writeRun(t, cmp.Or(test.jobs, "org.apache.kafka.T jaas"), rows))
