@@ -14,9 +14,9 @@ import (
 //
 // Advances the log start offset of partitions. Offset -1 means the high watermark, and an offset
 // above it gets OFFSET_OUT_OF_RANGE. The response, with each partition's low watermark, is sent when
-// the new offset is durable on all live replicas, or after timeout_ms with REQUEST_TIMED_OUT. The
-// next retention check deletes the files. Compact-only and protected topics get POLICY_VIOLATION,
-// and internal topics INVALID_TOPIC_EXCEPTION.
+// the new offset is durable on the leader and all live followers have it, or after timeout_ms with
+// REQUEST_TIMED_OUT. The next retention check deletes the files. Compact-only and protected topics get
+// POLICY_VIOLATION, and internal topics INVALID_TOPIC_EXCEPTION.
 // v2 flexible.
 func handle21DeleteRecords(b *Broker, r *Request) {
 	var req kmsg.DeleteRecordsRequest
