@@ -16,6 +16,7 @@ const (
 	firstWithCheckpoints = "0.4.0"
 	firstWithPoints      = "0.5.0"
 	firstWithLinks       = "0.6.0" // and kserver.version 3
+	firstWithHistory     = "0.7.0" // of recovery points
 )
 
 // earlierRelease is a line of release/releases.txt.

@@ -33,6 +33,7 @@ func TestTieredUpgrade(t *testing.T) {
 		t.Run(release.commit, func(t *testing.T) {
 			old := buildRelease(t, release.commit)
 			hasCheckpoints, hasPoints := release.atLeast(t, firstWithCheckpoints), release.atLeast(t, firstWithPoints)
+			hasHistory := release.atLeast(t, firstWithHistory)
 			awaitBackup := func(b *earlierBucket) {
 				if hasPoints {
 					awaitRecoveryPoint(b.t, b.run)
@@ -53,8 +54,8 @@ func TestTieredUpgrade(t *testing.T) {
 				b.switchTo(suite.spec.Binary)
 				b.commit("late")
 				awaitRecoveryPoint(t, b.run)
-				if points := b.list().Points; len(points) != 1 {
-					t.Errorf("the bucket has %d points, although nobody has asked for a history", len(points))
+				if points := b.list().Points; (len(points) > 1) != hasHistory {
+					t.Errorf("the bucket has %d points; it was created with a history: %t", len(points), hasHistory)
 				}
 				b.loseAndRestore(true)
 			})
@@ -72,7 +73,7 @@ func TestTieredUpgrade(t *testing.T) {
 				awaitBackup(b)
 				b.loseAndRestore(hasPoints)
 			})
-			if release.atLeast(t, firstWithLinks) {
+			if release.atLeast(t, firstWithLinks) && !hasHistory {
 				t.Run("mixed", func(t *testing.T) { testHistoryBesideRelease(t, old) })
 			}
 		})
