@@ -10,18 +10,21 @@ import (
 	"testing"
 
 	"kserver/internal/testkit/slowtest"
+	"kserver/internal/testkit/testport"
 )
 
-// rebindEnv makes the test binary serve on the named back-end until it is
-// killed.
-const rebindEnv = "NETIO_TEST_SERVE_UNTIL_KILLED"
+// rebindEnv makes the test binary serve on the named back-end until it is killed. rebindAddressEnv has the address.
+const (
+	rebindEnv        = "NETIO_TEST_SERVE_UNTIL_KILLED"
+	rebindAddressEnv = "NETIO_TEST_ADDRESS"
+)
 
 func serveUntilKilled(b Backend) error {
 	s, err := New(Config{Backend: b, Loops: 1}, &testHandler{})
 	if err != nil {
 		return err
 	}
-	a, err := s.Listen("tcp", "127.0.0.1:0", "x", nil)
+	a, err := s.Listen("tcp", os.Getenv(rebindAddressEnv), "x", nil)
 	if err != nil {
 		return err
 	}
@@ -38,7 +41,7 @@ func TestRebindAfterKill(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		for range 5 {
 			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$")
-			cmd.Env = append(os.Environ(), rebindEnv+"="+string(b.Backend))
+			cmd.Env = append(os.Environ(), rebindEnv+"="+string(b.Backend), rebindAddressEnv+"="+testport.Address(t))
 			out, err := cmd.StdoutPipe()
 			if err != nil {
 				t.Fatal(err)

@@ -44,11 +44,17 @@ for file in README.md docs/run.md docs/cluster/start.md monitoring/alerts.yaml m
 	grep -q " ./usr/share/doc/kserver/$file\$" <<<"$contents" || { echo "the package lacks $file"; exit 1; }
 done
 
-# The service's own command and user, on ports that are free.
-read -r port metrics < <(python3 -c '
-import socket
-s = [socket.create_server(("127.0.0.1", 0)) for _ in range(2)]
-print(*(x.getsockname()[1] for x in s))')
+# The service's own command and user, on free ports. They stay bound without listening until this script ends, so that the kernel
+# gives them to no other socket.
+coproc ports (python3 -c '
+import socket, sys
+sockets = [socket.socket(), socket.socket()]
+for s in sockets:
+    s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    s.bind(("127.0.0.1", 0))
+print(*(s.getsockname()[1] for s in sockets), flush=True)
+sys.stdin.read()')
+read -r port metrics <&"${ports[0]}"
 export KSERVER_LISTENERS=PLAINTEXT://127.0.0.1:$port KSERVER_METRICS_LISTENERS=http://127.0.0.1:$metrics KSERVER_BOOTSTRAP=127.0.0.1:$port
 export KSERVER_AUDIT_LOG=/var/log/kserver/audit.json
 read -ra command < <(sed -n 's/^ExecStart=//p' "$unit")

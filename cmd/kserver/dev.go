@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -82,7 +81,9 @@ func newDevCommand(environ []string) *cobra.Command {
 		if _, err := readStartTopics(*topics, environ, logger, func(err error) { invalid = err }); cmp.Or(err, invalid) != nil {
 			return usageError{cmp.Or(err, invalid)}
 		}
-		nodes, err := devNodes(*size, int(*port), !cmd.Flags().Changed("port"))
+		var ports portReservations
+		defer ports.release()
+		nodes, err := devNodes(&ports, *size, int(*port), !cmd.Flags().Changed("port"))
 		if err != nil {
 			return fmt.Errorf("%w; choose other ports with --port, or free ones with --port 0", err)
 		}
@@ -104,8 +105,8 @@ func newDevCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// devNodes chooses the addresses, and checks that they are free.
-func devNodes(size, first int, usualRegistry bool) (nodes []*devNode, err error) {
+// devNodes chooses the addresses, and reserves them in ports.
+func devNodes(ports *portReservations, size, first int, usualRegistry bool) (nodes []*devNode, err error) {
 	for i := range size {
 		n := &devNode{id: i + 1}
 		for j, address := range []*string{&n.broker, &n.controller, &n.console, &n.registry} {
@@ -115,12 +116,9 @@ func devNodes(size, first int, usualRegistry bool) (nodes []*devNode, err error)
 			} else if usualRegistry && i == 0 && address == &n.registry {
 				port = devRegistryPort
 			}
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-			if err != nil {
+			if *address, err = ports.reserve(port); err != nil {
 				return nil, err
 			}
-			defer l.Close() // not earlier, so that all free ports differ
-			*address = l.Addr().String()
 		}
 		nodes = append(nodes, n)
 	}

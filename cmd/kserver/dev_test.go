@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strconv"
@@ -24,6 +25,30 @@ func TestDevRefusesSettings(t *testing.T) {
 		if code != exitUsage || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit code %d: %s", flag, code, stderr)
 		}
+	}
+}
+
+func TestDevRefusesPorts(t *testing.T) {
+	_, taken, _ := strings.Cut(listen(t).Addr().String(), ":")
+	for port, want := range map[string]string{taken: "address already in use", "65535": "there is no port 65536"} {
+		if code, _, stderr := execute(t, nil, "dev", "--port", port); code == exitOK || !strings.Contains(stderr, want) {
+			t.Errorf("port %s: exit code %d: %s", port, code, stderr)
+		}
+	}
+}
+
+// wantReserved checks that a socket holds an address, so that the kernel gives its port to no socket that asks for a free one.
+// The address must have had no connections, because those hold the port for a while after they close.
+func wantReserved(t *testing.T, address string) {
+	t.Helper()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(fd)
+	want := netip.MustParseAddrPort(address)
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: want.Addr().As4(), Port: int(want.Port())}); err != syscall.EADDRINUSE {
+		t.Errorf("%s is not reserved: %v", address, err)
 	}
 }
 
@@ -56,7 +81,7 @@ func TestDev(t *testing.T) {
 		t.Fatalf("no line begins with %q", prefix)
 		return nil
 	}
-	first, second := line("1 "), line("2 ")
+	first, second, third := line("1 "), line("2 "), line("3 ")
 	u := user{t, line("export ")[1:]}
 	u.run(exitOK, "topic", "describe", "orders")
 	_, settings, _ := user{t, nil}.execute("config", "get", "broker", "2", "--all", "-b", second[1])
@@ -82,6 +107,11 @@ func TestDev(t *testing.T) {
 	line("node 1 has ended")
 	u.run(exitOK, "produce", "orders", "-v", "x", "--timeout", "1m")
 	line("node 1 is back")
+	if err := syscall.Kill(pid(third), syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	line("node 3 has ended")
+	wantReserved(t, strings.TrimPrefix(third[2], "http://"))
 
 	if err := dev.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
