@@ -9,13 +9,14 @@ import (
 )
 
 type incident struct {
-	name          string
-	title         string
-	steps         func(*run)
-	dedicated     bool // the controller is a fourth node
-	onlyAcksAll   bool
-	resumeTimeout time.Duration // if not the usual one
-	extra         string        // the format of result.Extra, a further number that the steps measure
+	name        string
+	title       string
+	steps       func(*run)
+	dedicated   bool // the controller is a fourth node
+	onlyAcksAll bool
+	// longestStop returns how long a client may make no progress. If it is nil, a client must only resume within resumeTimeout.
+	longestStop func(client string, r role) time.Duration
+	extra       string // the format of result.Extra, a further number that the steps measure
 }
 
 func (in incident) roles() []role {
@@ -25,16 +26,40 @@ func (in incident) roles() []role {
 	return roles
 }
 
-// vanishTimeout is above the 190 s for which a franz-go producer may dial only the vanished host; see bench/results/incidents.md.
-const vanishTimeout = 5 * time.Minute
+// resumeTimeout returns how long to wait for the slowest client.
+func (in incident) resumeTimeout() time.Duration {
+	timeout := resumeTimeout
+	if in.longestStop == nil {
+		return timeout
+	}
+	for _, client := range clientNames {
+		for _, r := range in.roles() {
+			timeout = max(timeout, in.longestStop(client, r))
+		}
+	}
+	return timeout
+}
+
+// stopAfterVanishing is how long a client's own timeouts may keep it on a vanished host. bench/results/incidents.md has the measurements.
+func stopAfterVanishing(client string, r role) time.Duration {
+	switch {
+	case client == java:
+		return time.Minute // it gives up a request after 30 s
+	case client == librdkafka:
+		return 100 * time.Second // it gives up a request after 60 s, and an attempt to connect after 30 s
+	case r == consumer:
+		return 90 * time.Second // franz-go gives up a fetch after 15 s, and each request for metadata after 10 s
+	}
+	return 5 * time.Minute // its producer may dial only the vanished host for 190 s
+}
 
 const epochs = "%.0f leader epochs on 128 partitions"
 
 var incidents = []incident{
 	{name: "kill", title: "`kill -9` of a leader", steps: killLeader},
 	{name: "kill-dedicated", title: "`kill -9` of a leader, with a dedicated controller", steps: killLeader, dedicated: true},
-	{name: "vanish", title: "a leader's host vanishes", steps: vanish, resumeTimeout: vanishTimeout},
-	{name: "vanish-all", title: "a host vanishes; only `acks=all`", steps: vanish, resumeTimeout: vanishTimeout, onlyAcksAll: true},
+	{name: "vanish", title: "a leader's host vanishes", steps: vanish, longestStop: stopAfterVanishing},
+	{name: "vanish-all", title: "a host vanishes; only `acks=all`", steps: vanish, longestStop: stopAfterVanishing, onlyAcksAll: true},
 	{name: "pauses", title: "a leader pauses three times for 2 s", steps: pauses},
 	{name: "heartbeats", title: "a leader's heartbeats are dropped for 4 s", steps: dropHeartbeats},
 	{name: "short-cut", title: "a leader is cut from the controllers for 4 s", steps: cutFromControllers(4 * time.Second)},

@@ -46,17 +46,21 @@ type stop struct {
 }
 
 // check returns an error for what is unacceptable whatever Kafka does.
-func (r *result) check(roles []role) error {
+func (r *result) check(in incident) error {
 	switch {
 	case r.Error != "" || r.Lost == nil:
 		return fmt.Errorf("the run failed: %s", r.Error)
 	case r.Lost.AcksAll > 0:
 		return fmt.Errorf("%d records with acks=all are lost", r.Lost.AcksAll)
 	}
-	for _, role := range roles {
+	for _, role := range in.roles() {
 		for _, client := range clientNames {
-			if !r.Stopped[role][client].Resumed {
+			stop := r.Stopped[role][client]
+			if !stop.Resumed {
 				return fmt.Errorf("%s, %s never resumed", client, role)
+			}
+			if in.longestStop != nil && stop.Seconds > in.longestStop(client, role).Seconds() {
+				return fmt.Errorf("%s, %s stopped for %.0f s; its limit is %v", client, role, stop.Seconds, in.longestStop(client, role))
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +67,7 @@ func runInside(ctx context.Context, o *options, in incident) error {
 		if err != nil {
 			r.result.Error = err.Error()
 		} else if r.System == kserver {
-			err = r.result.check(r.roles)
+			err = r.result.check(in)
 		}
 		r.kill(r.nodes...)
 		log.Print("done")
@@ -102,7 +101,7 @@ func (r *run) measure(in incident) {
 	in.steps(r)
 	r.sleep(calmTime)
 	measured := period{begin: r.began, calm: time.Now()}
-	stalled := r.poll(cmp.Or(in.resumeTimeout, resumeTimeout), func() error { return r.ledger.flowing(r.roles, measured.calm) })
+	stalled := r.poll(in.resumeTimeout(), func() error { return r.ledger.flowing(r.roles, measured.calm) })
 	measured.end = time.Now()
 	r.stopTraffic()
 	r.heal()

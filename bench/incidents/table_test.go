@@ -14,6 +14,24 @@ func harmless() *result {
 	return r
 }
 
+func TestEachClientHasItsOwnLimit(t *testing.T) {
+	const seconds = 190
+	for _, in := range incidents {
+		if !strings.HasPrefix(in.name, "vanish") {
+			continue
+		}
+		for _, client := range clientNames {
+			for _, role := range in.roles() {
+				r := harmless()
+				r.Stopped[role][client] = stop{seconds, true}
+				if err, allowed := r.check(in), client == franz && role != consumer; (err == nil) != allowed {
+					t.Errorf("%s: %s, %s stops for %d s, and the check returns %v", in.name, client, role, seconds, err)
+				}
+			}
+		}
+	}
+}
+
 func TestSavedResultsAreCompared(t *testing.T) {
 	for name, c := range map[string]struct {
 		change       func(ours, theirs *result)
@@ -44,7 +62,7 @@ func TestSavedResultsAreCompared(t *testing.T) {
 		if got := table(results); !strings.Contains(got, c.shows) || strings.Contains(got, "**worse**") != c.worse {
 			t.Errorf("%s: want %q and worse=%v in\n%s", name, c.shows, c.worse, got)
 		}
-		if err := ours.check(roles); (err != nil) != c.fails {
+		if err := ours.check(incident{}); (err != nil) != c.fails {
 			t.Errorf("%s: the check returns %v", name, err)
 		}
 	}
