@@ -85,9 +85,10 @@ run_jobs() {
 	fi
 }
 
-flags=() oracle=false
+flags=(-repeatable "$here/repeatable.tsv") oracle=false rewrite=false
 if [ "${1:-}" = --rewrite ]; then
 	flags+=(-rewrite)
+	rewrite=true
 	shift
 fi
 for selection; do
@@ -98,7 +99,7 @@ done
 [ "${ORACLE:-0}" = 0 ] || oracle=true
 if [ $oracle = false ] && [ "$layout" = isolated ]; then
 	flags+=(-expected "$here/expected.tsv")
-elif [ ${#flags[@]} -gt 0 ]; then
+elif [ $rewrite = true ]; then
 	die "expected.tsv describes kserver with isolated controllers: --rewrite excludes ORACLE and LAYOUT"
 fi
 [ $oracle = true ] || flags+=(-known "$here/known.tsv")
@@ -128,7 +129,7 @@ select_jobs "$@" >"$out/run/jobs"
 echo "running; results and logs are in $out" >&2
 run_jobs "$out/run" "${LANES:-4}"
 
-# Some tests wait only half a second, which a loaded machine may miss. So a case that deviates runs again, alone.
+# Some tests wait only half a second, which a loaded machine may miss. If repeatable.tsv lists them, they run again, alone.
 for repetition in $(seq $repetitions); do
 	jobs=$("$build/verdict" "${flags[@]}" -repeat "${runs[@]}")
 	[ -n "$jobs" ] || break

@@ -9,16 +9,14 @@ import (
 	"strings"
 )
 
-// maxRepeated limits the cases that are repeated. More deviations are no accident of timing, and would take hours one by one.
-const maxRepeated = 100
-
 // A comparison holds the expected and the actual results of a run.
 type comparison struct {
 	options
-	jobs     []job
-	expected results
-	actual   results // for a repeated case, the last result
-	firstTry results // the first result of each repeated case
+	jobs       []job
+	repeatable map[string]bool // the methods that may be repeated, as class.method
+	expected   results
+	actual     results // for a repeated case, the last result
+	firstTry   results // the first result of each repeated case
 }
 
 // selected reports whether the run should have had a result for a case.
@@ -61,17 +59,15 @@ func (c *comparison) toRepeat() []string {
 		// A rewrite takes a pass, and the first fingerprint of a listed difference, as they are.
 		firstFingerprint := !got.unexplained() && got.kind == want.kind && want.fingerprint == ""
 		accepted := c.rewrite && (got.kind == "pass" || firstFingerprint)
+		method, _, _ := strings.Cut(name, "-")
 		// A panic is a bug even if it is rare.
-		return !c.deviates(name) || accepted || got.kind == "panic"
+		return !c.repeatable[method] || !c.deviates(name) || accepted || got.kind == "panic"
 	})
 }
 
 // repeatJobs returns the lines of a jobs file that runs the methods of those cases.
 func (c *comparison) repeatJobs() []string {
 	names := c.toRepeat()
-	if len(names) > maxRepeated {
-		return nil
-	}
 	var lines []string
 	for _, j := range c.jobs {
 		var methods []string
@@ -84,9 +80,6 @@ func (c *comparison) repeatJobs() []string {
 			continue
 		}
 		pattern := strings.Join(slices.Compact(methods), "|")
-		if slices.Contains(methods, "") { // the class itself failed
-			pattern = j.methods.String()
-		}
 		lines = append(lines, strings.Join(append([]string{j.class + "#" + pattern}, j.locks...), " "))
 	}
 	return lines

@@ -103,6 +103,19 @@ func readKnown(path string) ([]explanation, error) {
 	return known, nil
 }
 
+// readRepeatable returns the methods that may be repeated. Each needs a reason.
+func readRepeatable(path string) (map[string]bool, error) {
+	rows, err := readTable(path, 2, 2)
+	methods := map[string]bool{}
+	for _, row := range rows {
+		if strings.TrimSpace(row[1]) == "" {
+			return nil, fmt.Errorf("%s: %s has no reason", path, row[0])
+		}
+		methods[row[0]] = true
+	}
+	return methods, err
+}
+
 func readJobs(dir string) ([]job, error) {
 	rows, err := readTable(filepath.Join(dir, "jobs"), 1, 1)
 	if err != nil {

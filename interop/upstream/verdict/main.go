@@ -12,14 +12,15 @@ import (
 )
 
 type options struct {
-	expectedPath, knownPath string
-	whole, rewrite, repeat  bool
+	expectedPath, knownPath, repeatablePath string
+	whole, rewrite, repeat                  bool
 }
 
 func main() {
 	var opts options
 	flag.StringVar(&opts.expectedPath, "expected", "", "the `file` of expected results; without it, only unexplained failures count")
 	flag.StringVar(&opts.knownPath, "known", "", "the `file` that explains failures")
+	flag.StringVar(&opts.repeatablePath, "repeatable", "", "the `file` of the methods that may be repeated")
 	flag.BoolVar(&opts.whole, "whole", false, "all classes ran, so every expected case must have a result")
 	flag.BoolVar(&opts.rewrite, "rewrite", false, "write the results to the file of expected results")
 	flag.BoolVar(&opts.repeat, "repeat", false, "only print the jobs that repeat the deviating cases")
@@ -71,6 +72,9 @@ func load(opts options, dirs []string) (*comparison, error) {
 	}
 	c := &comparison{options: opts, firstTry: results{}}
 	if c.expected, err = readExpected(opts.expectedPath); err != nil {
+		return nil, err
+	}
+	if c.repeatable, err = readRepeatable(opts.repeatablePath); err != nil {
 		return nil, err
 	}
 	if c.jobs, err = readJobs(dirs[0]); err != nil {

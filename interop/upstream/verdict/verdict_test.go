@@ -62,12 +62,12 @@ func TestJudge(t *testing.T) {
 		{name: "shared name", runs: []string{failA + passA + known}, output: "FAIL T.a"},
 
 		{name: "repeat a method", opts: options{repeat: true}, runs: []string{failA + known}, ok: true, output: "org.apache.kafka.T#a jaas\n"},
-		{name: "repeat a class", opts: options{repeat: true}, runs: []string{"T container fail f:3;"}, ok: true, output: "T#^(?:.*)$ jaas\n"},
+		{name: "unlisted for repetition", runs: []string{passA + "T.known-1 case fail f:2;", known}, output: "FAIL T.known-1"},
 		{name: "passes on repetition", runs: []string{failA + known, failA, passA}, ok: true, output: "REPEATED T.a"},
 		{name: "fails on repetition", runs: []string{failA + known, failA, failA}, output: "FAIL T.a"},
 		{name: "absent on repetition", runs: []string{passA + known + "T.b case fail f:4;", ""}, output: "FAIL T.b"},
-		{name: "class recovers", runs: []string{"T container fail f:3;", passA + known}, ok: true, output: "(1 only on repetition)"},
-		{name: "panic is final", runs: []string{passA + "T.known-1 case panic -;", known}, output: "FAIL T.known-1: panic"},
+		{name: "class is not repeated", runs: []string{"T container fail f:3;", passA + known}, output: "FAIL T: fail"},
+		{name: "panic is final", runs: []string{known + "T.a case panic -;", passA}, output: "FAIL T.a: panic"},
 		{name: "panic on repetition", runs: []string{failA + known, passA + "T.known-1 case panic -;"}, output: "FAIL T.known-1: panic"},
 
 		{name: "rewrite refuses a failure", opts: options{rewrite: true}, runs: []string{failA + known}, output: "nothing was rewritten"},
@@ -80,6 +80,7 @@ func TestJudge(t *testing.T) {
 			opts := test.opts
 			opts.expectedPath = write(t, t.TempDir(), "expected.tsv", listed)
 			opts.knownPath = write(t, t.TempDir(), "known.tsv", "known\tharmless\ta reason\nlucky\tchance\ta reason\n")
+			opts.repeatablePath = write(t, t.TempDir(), "repeatable.tsv", "T.a\ta reason\nT.b\ta reason\n")
 			var dirs []string
 			for _, rows := range test.runs {
 				dirs = append(dirs, writeRun(t, cmp.Or(test.jobs, "org.apache.kafka.T jaas"), rows))
