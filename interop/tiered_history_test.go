@@ -165,18 +165,44 @@ func (h *historyRun) awaitPoint() (point listedPoint) {
 	return point
 }
 
-// wantPoints checks which points the bucket lists. Any may be thinned out after five minutes.
+// wantPoints checks which points the bucket lists.
 func (h *historyRun) wantPoints(kept, givenUp []listedPoint) {
 	h.t.Helper()
 	listed := h.list().Points
 	for _, point := range kept {
-		if !slices.ContainsFunc(listed, point.is) && time.Since(point.Taken) < 5*time.Minute {
+		if !slices.ContainsFunc(listed, point.is) && !thinnedOut(point, listed, time.Now()) {
 			h.t.Errorf("the point of %v is no longer listed", point.Taken)
 		}
 	}
 	for _, point := range givenUp {
 		if slices.ContainsFunc(listed, point.is) {
 			h.t.Errorf("the point of %v is still listed", point.Taken)
+		}
+	}
+}
+
+// thinnedOut reports whether thinning explains that a point is not listed: after five minutes, the first point of each minute is enough.
+func thinnedOut(point listedPoint, listed []listedPoint, now time.Time) bool {
+	replaces := func(other listedPoint) bool {
+		return other.Taken.Before(point.Taken) && other.Taken.Truncate(time.Minute).Equal(point.Taken.Truncate(time.Minute))
+	}
+	return now.Sub(point.Taken) >= 5*time.Minute && slices.ContainsFunc(listed, replaces)
+}
+
+func TestThinnedOut(t *testing.T) {
+	at := func(seconds int64) listedPoint { return listedPoint{Taken: time.Unix(seconds, 0)} }
+	for name, c := range map[string]struct {
+		listed []listedPoint
+		now    int64
+		want   bool
+	}{
+		"an earlier point of its minute is listed": {[]listedPoint{at(61)}, 400, true},
+		"it is too young":                          {[]listedPoint{at(61)}, 380, false},
+		"it was the first of its minute":           {[]listedPoint{at(59), at(91)}, 400, false},
+		"all points are lost":                      {nil, 400, false},
+	} {
+		if got := thinnedOut(at(90), c.listed, time.Unix(c.now, 0)); got != c.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }
