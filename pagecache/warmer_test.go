@@ -419,6 +419,9 @@ func TestEvictionAtTheEdgeOfTheTable(t *testing.T) {
 		r.settle()
 		clear(r.disk.cached)
 		rd.ask(mib)
+		if s := r.Stats(); s.Missed != 1 || rd.waits != 2 {
+			t.Errorf("want one eviction noticed and a wait for each range; got %d waits, %+v", rd.waits, s)
+		}
 	})
 }
 

@@ -85,9 +85,12 @@ func TestVolumeIsBounded(t *testing.T) {
 	}
 }
 
+// A broker without audit.log has a nil Log, and must not pay for it.
 func TestNoLog(t *testing.T) {
 	var l *Log
-	l.Record(Event{})
+	if n := testing.AllocsPerRun(10, func() { l.Record(Event{Event: Login, Principal: "User:ann"}) }); n != 0 {
+		t.Errorf("an event allocates %v times", n)
+	}
 	l.Close()
 }
 
