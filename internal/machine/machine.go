@@ -1,14 +1,11 @@
 // Package machine reports the cores, the memory and the open files that this process may use, for the
-// defaults that depend on them, and the version of the kernel.
+// defaults that depend on them, how long it waits for a CPU, and the version of the kernel.
 package machine
 
 import (
 	"math"
-	"os"
-	"path/filepath"
 	"runtime"
 	"strconv"
-	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -57,27 +54,13 @@ func OpenFiles() int {
 // math.MaxInt64. root is where the file systems are mounted.
 func cgroupLimit(root string) int64 {
 	least := int64(math.MaxInt64)
-	groups, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup")) // without the file there is no limit
-	for line := range strings.Lines(string(groups)) {
-		_, group, _ := strings.Cut(strings.TrimSpace(line), ":")
-		controllers, path, _ := strings.Cut(group, ":")
-		var file string
-		switch controllers {
-		case "": // version 2
+	for group := range cgroups(root, "memory") {
+		file := "memory.limit_in_bytes"
+		if group.unified {
 			file = "memory.max"
-		case "memory":
-			file = "memory.limit_in_bytes"
-		default:
-			continue
 		}
-		for dir := filepath.Clean("/" + path); ; dir = filepath.Dir(dir) {
-			text, _ := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", controllers, dir, file))
-			if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
-				least = min(least, limit)
-			}
-			if dir == "/" {
-				break
-			}
+		if limit, err := strconv.ParseInt(group.read(file), 10, 64); err == nil {
+			least = min(least, limit)
 		}
 	}
 	return least

@@ -2,8 +2,6 @@ package machine
 
 import (
 	"math"
-	"os"
-	"path/filepath"
 	"testing"
 )
 
@@ -12,16 +10,7 @@ func TestMemory(t *testing.T) {
 		t.Fatalf("the machine has %d bytes", bytes)
 	}
 	root := t.TempDir()
-	write := func(name, text string) {
-		t.Helper()
-		name = filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
+	write := func(name, text string) { writeFile(t, root, name, text) }
 	write("proc/self/cgroup", "0::/a/b\n")
 	write("sys/fs/cgroup/a/b/memory.max", "max\n")
 	if got := cgroupLimit(root); got != math.MaxInt64 {

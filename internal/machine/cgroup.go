@@ -1,0 +1,48 @@
+package machine
+
+import (
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// cgroup is the directory of a control group. It need not exist.
+type cgroup struct {
+	dir     string
+	unified bool // version 2
+}
+
+// read returns the text of one of the group's files, or "" if it has none.
+func (g cgroup) read(file string) string {
+	text, _ := os.ReadFile(filepath.Join(g.dir, file))
+	return strings.TrimSpace(string(text))
+}
+
+// cgroups yields the process's groups that may have a controller, each followed by its ancestors. root is where the file systems are
+// mounted. With version 1, a container sees its own group at the root of the mount, but its path on the host.
+func cgroups(root, controller string) iter.Seq[cgroup] {
+	return func(yield func(cgroup) bool) {
+		groups, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup")) // without the file there is no limit
+		for line := range strings.Lines(string(groups)) {
+			_, group, _ := strings.Cut(strings.TrimSpace(line), ":")
+			controllers, path, _ := strings.Cut(group, ":")
+			mount, unified := filepath.Join(root, "sys/fs/cgroup"), controllers == ""
+			if !unified {
+				if !slices.Contains(strings.Split(controllers, ","), controller) {
+					continue
+				}
+				mount = filepath.Join(mount, controller) // a link, if several controllers share a mount
+			}
+			for dir := filepath.Clean("/" + path); ; dir = filepath.Dir(dir) {
+				if !yield(cgroup{filepath.Join(mount, dir), unified}) {
+					return
+				}
+				if dir == "/" {
+					break
+				}
+			}
+		}
+	}
+}
