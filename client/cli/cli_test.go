@@ -60,6 +60,7 @@ func TestUsage(t *testing.T) {
 		"partition reassign t -f plan.json":                  "only one of topics",
 		"partition reassign a b -p 0 --to 1":                 "exactly one topic",
 		"partition reassign t --to 1,x":                      "--to",
+		"partition reassign t --throttle 0,5MB":              "ambiguous",
 		"partition reassign t --throttle 5":                  "such as 50MiB",
 		"partition reassign --cancel":                        "give topics, --file or --all",
 		"partition reassign --list --force":                  "take no --throttle",

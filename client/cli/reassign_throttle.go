@@ -10,12 +10,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/internal/usage"
 )
 
 // moveRateKey limits the moves on a kserver broker that have no rate of their own. Kafka has no such key: it
@@ -36,7 +36,10 @@ const (
 type byteRate int64
 
 func (r *byteRate) Set(text string) error {
-	n, err := humanize.ParseBytes(strings.TrimSuffix(text, "/s"))
+	n, err := usage.ParseSize(strings.TrimSuffix(text, "/s"))
+	if errors.Is(err, usage.ErrComma) {
+		return err
+	}
 	if err != nil || n < minThrottle || n > math.MaxInt64 {
 		return errors.New("give bytes per second, at least 1KiB, such as 50MiB")
 	}

@@ -10,12 +10,14 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
+
+	"kserver/internal/usage"
 )
 
 // bytesFlag is a size in bytes with an optional unit: 1024, 16KiB, 1MB. It fits the protocol's sizes.
 type bytesFlag int
 
-func (b *bytesFlag) String() string { return humanize.IBytes(uint64(*b)) }
+func (b *bytesFlag) String() string { return exactSize(uint64(*b)) }
 func (b *bytesFlag) Type() string   { return "size" }
 func (b *bytesFlag) Set(s string) error {
 	var n largeBytesFlag
@@ -32,15 +34,21 @@ func (b *bytesFlag) Set(s string) error {
 // largeBytesFlag is a bytesFlag of any size.
 type largeBytesFlag uint64
 
-func (b *largeBytesFlag) String() string { return humanize.IBytes(uint64(*b)) }
+func (b *largeBytesFlag) String() string { return exactSize(uint64(*b)) }
 func (b *largeBytesFlag) Type() string   { return "size" }
 func (b *largeBytesFlag) Set(s string) error {
-	n, err := humanize.ParseBytes(s)
-	if err != nil {
-		return errors.New("give a size such as 1024, 16KiB or 1MB")
-	}
+	n, err := usage.ParseSize(s)
 	*b = largeBytesFlag(n)
-	return nil
+	return err
+}
+
+// exactSize formats a size with a unit, unless that would round it.
+func exactSize(n uint64) string {
+	text := humanize.IBytes(n)
+	if again, _ := usage.ParseSize(text); again != n {
+		return fmt.Sprint(n, " B")
+	}
+	return text
 }
 
 // maxRate bounds a rate in records per second, so that the schedule's arithmetic is exact.
@@ -63,7 +71,10 @@ func (r *rateFlag) String() string {
 
 func (r *rateFlag) Set(s string) error {
 	s = strings.TrimSuffix(strings.TrimSpace(s), "/s")
-	if n, err := humanize.ParseBytes(s); err == nil && strings.HasSuffix(s, "B") && n > 0 { // "Mb" would mean bits
+	switch n, err := usage.ParseSize(s); {
+	case errors.Is(err, usage.ErrComma):
+		return err
+	case err == nil && strings.HasSuffix(s, "B") && n > 0: // "Mb" would mean bits
 		*r = rateFlag{float64(n), true}
 		return nil
 	}
