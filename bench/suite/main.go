@@ -250,6 +250,9 @@ func (o *options) compare(ctx context.Context, s *scenario.Scenario, p *programs
 	cmd := exec.CommandContext(ctx, p.kbench, "compare", "--systems", file, "--out", o.out, "--targets", fmt.Sprintf("--short=%t", o.short),
 		"--rounds", fmt.Sprint(o.rounds), "--duration", o.duration.String(), "--warm-up", o.warmUp.String(), "--prime", o.prime.String(),
 		filepath.Join(o.root, "bench", "scenarios", s.Name+scenario.Extension))
+	if o.quick {
+		cmd.Args = append(cmd.Args, "--max-warm-up=0")
+	}
 	if o.once {
 		cmd.Args = append(cmd.Args, "--max-others=0")
 	}

@@ -46,7 +46,7 @@ func newCapacityCommand() *cobra.Command {
 
 The rate doubles in short steps until the cluster fails to hold it, and is then narrowed down. Only a step of the whole
 --duration can be the result, because quotas, caches and cloud volumes allow bursts. The command ends with a plot of
-latency against rate, and says what limited the rate: a quota, the cluster, or kbench itself.
+latency against rate, says what limited the rate (a quota, the cluster, or kbench itself), and prints a command that confirms it.
 
 The producers are doubled for as long as that raises the rate, unless --producers fixes their number.
 
@@ -83,6 +83,8 @@ func (o *capacityOptions) search(cmd *cobra.Command) error {
 	if !f.Changed("drain") { // a record that takes longer has missed the bound anyway
 		o.produce.drain = time.Second + 2*o.p99
 	}
+	given := givenFlags(f)
+	o.lowerLinger()
 	o.common.temporaryByDefault()
 	whole, po, err := o.open(cmd, &c)
 	if err != nil {
@@ -93,8 +95,8 @@ func (o *capacityOptions) search(cmd *cobra.Command) error {
 	runs := &steps{capacityOptions: o, whole: whole, recordSize: po.RecordSize, results: make(map[*report.Step]*report.Result)}
 	search := capacity.Search{
 		Start: po.Rate, Max: o.maxRate.records(po.RecordSize), Precision: o.precision / 100, Try: runs.try,
-		Cores: machine.Cores(), Local: whole.result.Endpoint.Local(), Producers: o.produce.producers, FixedProducers: f.Changed("producers"),
-		MaxProducers: min(maxWorkers, maxConnections/o.produce.connections) / o.common.topics,
+		Bound: o.p99, OwnWait: o.ownWait(), Cores: machine.Cores(), Local: whole.result.Endpoint.Local(), Producers: o.produce.producers,
+		FixedProducers: f.Changed("producers"), MaxProducers: min(maxWorkers, maxConnections/o.produce.connections) / o.common.topics,
 	}
 	if search.Start == 0 {
 		search.Start = min(1000, max(1, 1e6/float64(max(po.RecordSize, 1))))
@@ -109,14 +111,38 @@ func (o *capacityOptions) search(cmd *cobra.Command) error {
 	found.P99Bound = o.p99
 	if best != nil {
 		whole.result = runs.results[best]
+		found.Confirm = o.confirmation(given, best, whole.result.Endpoint.Partitions)
 	} else {
 		err = fmt.Errorf("no rate was sustained with a p99 within %v", o.p99)
-		whole.result.Producer = runs.results[found.Steps[0]].Producer
+		first := runs.results[found.Steps[0]]
+		whole.result.Producer, whole.result.Workload = first.Producer, first.Workload
 		whole.result.WithholdFigures(err)
 		whole.result.Overloaded = true
 	}
 	whole.result.Capacity = found
 	return errors.Join(err, whole.publish())
+}
+
+// lowerLinger keeps the default linger from using up the bound of the latency.
+func (o *capacityOptions) lowerLinger() {
+	if o.common.raw() || o.common.flags.Changed("linger") || o.produce.linger < o.p99/2 {
+		return
+	}
+	usual := o.produce.linger
+	o.produce.linger = (o.p99 / 5).Truncate(time.Microsecond)
+	o.common.warnings = append(o.common.warnings,
+		fmt.Sprintf("linger lowered: to %v, because the default of %v would take too much of --p99 %v", o.produce.linger, usual, o.p99))
+}
+
+// ownWait returns how long the settings of the clients may hold a record back.
+func (o *capacityOptions) ownWait() (wait time.Duration) {
+	if !o.common.raw() {
+		wait = o.produce.linger
+	}
+	if o.consume.consumers > 0 && o.consume.minBytes > 1 {
+		wait += o.consume.maxWait
+	}
+	return wait
 }
 
 // steps runs the steps of a search.
@@ -143,23 +169,29 @@ func (r *steps) try(step *report.Step) error {
 	if err := pace.SleepUntil(s.cmd.Context(), r.restUntil); err != nil {
 		return err
 	}
-	err := s.complete(o.measure(s))
+	err := o.measure(s)
+	result := s.result
+	// The search needs these also if the step has failed, and its result then loses its figures.
+	step.ClientCores, step.BusyPercent = result.Client.Cores, result.BusyPercent
+	step.Lateness, step.CPUQuota = result.Lateness, result.CPUQuota
+	err = s.complete(err)
 	if errors.Is(err, errInterrupted) {
 		return fmt.Errorf("the search has no result yet: %w", s.cmd.Context().Err())
 	} else if err != nil && !errors.Is(err, errBehind) && !errors.Is(err, errStalled) {
 		return err
 	}
-	result := s.result
 	r.results[step] = result
 	step.BytesPerSecond, step.Seconds = step.Rate*float64(r.recordSize), o.common.duration.Seconds()
 	step.Achieved, step.Throttled = float64(result.Produce.Records)/step.Seconds, result.Throttled != nil
-	step.ClientCores, step.BusyPercent = result.Client.Cores, result.BusyPercent
 	step.P50, step.P99 = result.Produce.Latency.P50, result.Produce.Latency.P99
 	step.Behind = err != nil || !held(result.Produce.Records, result.Produce.Latency)
+	produced := s.produced.Counts()
+	producersHeld := produced.Failed+produced.Unsent == 0 && held(produced.Records, s.produced.Latency.Total())
 	if e2e := result.EndToEnd; e2e != nil {
 		step.P50, step.P99 = max(step.P50, e2e.P50), max(step.P99, e2e.P99)
 		step.Achieved = min(step.Achieved, float64(result.Consume.Records/o.copies())/step.Seconds)
 		step.Behind = step.Behind || !held(result.Consume.Records, *e2e)
+		step.OnlyConsumers = step.Behind && producersHeld
 	}
 	step.Sustained = !step.Behind && step.P99 <= r.p99
 	if step.Throttled { // or the excess of this step would count against the next

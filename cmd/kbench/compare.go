@@ -29,6 +29,7 @@ type compareOptions struct {
 	duration   time.Duration
 	warmUp     time.Duration
 	prime      time.Duration
+	maxWarmUp  time.Duration
 	out        string
 	limits     bool
 	limitsTime time.Duration
@@ -44,12 +45,13 @@ func newCompareCommand() *cobra.Command {
 		Short: "Run the same workloads on two or more systems, and say which is better",
 		Long: `Run the same workloads on two or more systems, and say which is better.
 
-Without a SCENARIO, the command runs a built-in set, which takes about five minutes for two systems. Its topics begin with
+Without a SCENARIO, the command runs a built-in set, which takes ten to twenty minutes for two systems. Its topics begin with
 kbench-, and are deleted afterwards, also after Ctrl-C. A SCENARIO is a name from "kbench scenarios", a .scenario file, or a
 .yaml workload of the OpenMessaging benchmark. The topics of a .scenario file are deleted only if the file says so.
 
-Every round runs each system once, so a slow phase of the machine affects all systems. An unmeasured first round warms them up,
-and reads back and verifies its records where the workload allows that. The first system is compared with each of the others.
+Every round runs each system once, so a slow phase of the machine affects all systems. An unmeasured first round reads back and
+verifies its records where the workload allows that. Each system is then warmed up until its figures stop improving; one that
+does not settle gets no verdict. The first system is compared with each of the others.
 A system counts as better only if the whole 95 % confidence interval of the ratio favours it.
 
 --out names a directory for report.html (one page with plots), summary.md and summary.svg (the main results), table.md (all
@@ -70,6 +72,8 @@ that evict its log from the page cache. --systems names a JSON file with more de
 	f.BoolVar(&o.targets, "targets", false, "report which of the scenarios' targets for kserver are met")
 	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
 	f.DurationVar(&o.prime, "prime", 3*time.Second, "duration of each run in the unmeasured first round")
+	f.DurationVar(&o.maxWarmUp, "max-warm-up", 3*time.Minute,
+		"how long each system may then take to settle in a scenario; 0 measures it as it is")
 	f.StringVar(&o.out, "out", "", "directory for the results")
 	f.Float64Var(&o.maxOthers, "max-others", 0.35,
 		"repeat a run, at most twice, if other processes use more than this many cores; 0 is no limit")
@@ -82,7 +86,7 @@ func (o *compareOptions) run(cmd *cobra.Command, args []string) error {
 	var c check
 	c.rule(o.rounds >= 1 && o.rounds <= maxRounds, "--rounds must be 1 to %d", maxRounds)
 	c.rule(o.duration > 0 && o.prime > 0 && o.limitsTime > 0, "--duration, --prime and --limits-time must be positive")
-	c.rule(o.warmUp >= 0 && o.maxOthers >= 0, "--warm-up and --max-others must not be negative")
+	c.rule(o.warmUp >= 0 && o.maxWarmUp >= 0 && o.maxOthers >= 0, "--warm-up, --max-warm-up and --max-others must not be negative")
 	if err := c.err(); err != nil {
 		return err
 	}
@@ -164,7 +168,7 @@ func (o *compareOptions) plan(cmd *cobra.Command, args []string) (plans []*compa
 		plan := &comparison.Options{
 			Scenario: s, Systems: systems, Rounds: o.rounds, Duration: o.duration, Short: o.short, WarmUp: o.warmUp, Prime: o.prime, KBench: self,
 			Exec: comparison.Execute, Settle: comparison.Settle, AwaitRemoval: comparison.AwaitRemoval, Evict: comparison.Evict,
-			DeleteTopics: deleteTopics, MaxOthers: o.maxOthers, Progress: cmd.ErrOrStderr(),
+			DeleteTopics: deleteTopics, MaxWarmUp: o.maxWarmUp, Now: time.Now, MaxOthers: o.maxOthers, Progress: cmd.ErrOrStderr(),
 		}
 		if err := plan.Check(); err != nil {
 			return nil, err

@@ -43,6 +43,9 @@ With --verify, every record is read once and verified. Missing records at the en
 			if err := c.err(); err != nil {
 				return err
 			}
+			if !common.raw() {
+				common.ignore("the real driver has one fetch in flight to each broker", "pipeline")
+			}
 			if common.verify {
 				o.AtEnd = load.AtEndStop
 			}
@@ -82,6 +85,7 @@ func runConsume(cmd *cobra.Command, common *commonOptions, o *load.ConsumeOption
 		return err
 	}
 	o.Leaders, o.From, o.To, o.Incidents = s.target.leaders[0], starts[0], ends[0], s.incidents
+	s.result.Workload = fmt.Sprintf("%s; at its end they %s", describeConsumers(o, 0), o.AtEnd)
 	var arrivals *load.Arrivals
 	if common.verify {
 		if o.Consumers > len(o.Leaders) {

@@ -9,6 +9,7 @@ import (
 	"kserver/cmd/kbench/internal/pace"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/process"
+	"kserver/internal/machine"
 )
 
 // memoryInterval is the time between two samples of the broker's memory.
@@ -27,6 +28,8 @@ type costs struct {
 	brokerFrom, brokerTo process.Usage
 	clientFrom, clientTo time.Duration
 	allFrom, allTo       process.MachineTime
+	quotasFrom, quotasTo machine.Quotas // of this process
+	compiler             process.Compiler
 	disks                process.Disks // with the broker's files
 	readFrom, readTo     int64
 	wroteFrom, wroteTo   int64
@@ -53,6 +56,7 @@ func (c *costs) run() {
 		c.disks = process.DisksOf(c.pid)
 	}
 	c.readFrom, c.wroteFrom = c.transferred()
+	c.quotasFrom = machine.ReadQuotas()
 	c.brokerFrom, c.clientFrom, c.allFrom = c.sample()
 	for next := c.from; ; {
 		next += int64(memoryInterval)
@@ -61,6 +65,7 @@ func (c *costs) run() {
 		c.brokerTo, c.clientTo, c.allTo = c.sample()
 		if !running || c.to >= c.w.End {
 			c.readTo, c.wroteTo = c.transferred()
+			c.quotasTo = machine.ReadQuotas()
 			return
 		}
 	}
@@ -96,6 +101,7 @@ func (c *costs) sample() (broker process.Usage, client time.Duration, all proces
 		if broker, brokerErr = process.Read(c.pid); brokerErr != nil {
 			err = errors.Join(err, fmt.Errorf("--broker-pid: %w", brokerErr))
 		}
+		c.compiler.Observe(broker)
 		c.rssSum += broker.RSSBytes
 		c.rssMax = max(c.rssMax, broker.RSSBytes)
 		c.samples++
@@ -121,17 +127,26 @@ func (c *costs) stop(r *report.Result) error {
 	r.StolenPercent = process.StolenPercent(stolen, time.Duration(c.to-c.from))
 	used := c.allTo.Used - c.allFrom.Used + stolen
 	r.BusyPercent = min(100, 100*used.Seconds()/elapsed/float64(max(c.allTo.CPUs, 1)))
+	if quota := c.quotasTo.Since(c.quotasFrom); quota.Cores > 0 {
+		r.CPUQuota = &quota
+	}
+	a, b := c.brokerFrom, c.brokerTo
+	if c.pid > 0 || r.Endpoint.Local() {
+		// The kernel only samples the machine's time, so that can come out below the broker's.
+		all := max((used-stolen).Seconds()-cpu, (b.CPU() - a.CPU()).Seconds())
+		r.WholeMachine = &report.Cost{CPUSeconds: all, Cores: all / elapsed}
+	}
 	if c.pid == 0 {
 		return nil
 	}
-	a, b := c.brokerFrom, c.brokerTo
 	rest := max(0, (used-(b.CPU()-a.CPU())).Seconds()-cpu) / elapsed
 	r.OtherCores = &rest
 	r.Broker = &report.Cost{
 		PID:        c.pid,
 		CPUSeconds: (b.CPU() - a.CPU()).Seconds(), UserSeconds: (b.User - a.User).Seconds(), SystemSeconds: (b.System - a.System).Seconds(),
-		Cores:    (b.CPU() - a.CPU()).Seconds() / elapsed,
-		RSSBytes: c.rssSum / c.samples, MaxRSSBytes: c.rssMax, PeakRSSBytes: b.PeakRSSBytes, Threads: b.Threads,
+		CompilerSeconds: c.compiler.Time.Seconds(),
+		Cores:           (b.CPU() - a.CPU()).Seconds() / elapsed,
+		RSSBytes:        c.rssSum / c.samples, MaxRSSBytes: c.rssMax, PeakRSSBytes: b.PeakRSSBytes, Threads: b.Threads,
 		WrittenBytes: c.wroteTo - c.wroteFrom, ReadBytes: c.readTo - c.readFrom,
 	}
 	return nil

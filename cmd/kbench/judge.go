@@ -40,6 +40,7 @@ func (s *session) judge(err error) error {
 	if seen.ConnectError != nil {
 		r.Warn("connection failed: %v", seen.ConnectError)
 	}
+	r.WarnOfOwnLimits()
 	if err == nil {
 		err = s.failure()
 	}

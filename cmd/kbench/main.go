@@ -93,10 +93,20 @@ func newRootCommand() *cobra.Command {
 	}
 	usage.PlainSwitches(root)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
-	root.AddCommand(newCapacityCommand(), newCompareCommand(), newScenariosCommand(), newRunCommand(), newReportCommand(),
-		newProduceCommand(), newConsumeCommand(), newE2ECommand(), newRebalanceCommand(), newCompactCommand(),
-		newEventsCommand(), newLimitsCommand(), newFloorCommand())
+	addGroup(root, "Answer a question:", newCapacityCommand(), newCompareCommand())
+	addGroup(root, "Run one workload:", newE2ECommand(), newProduceCommand(), newConsumeCommand(), newRunCommand())
+	addGroup(root, "Scenarios, data and results:", newScenariosCommand(), newReportCommand(), newEventsCommand())
+	addGroup(root, "For developers of brokers:", newRebalanceCommand(), newCompactCommand(), newLimitsCommand(), newFloorCommand())
 	return root
+}
+
+// addGroup adds commands that the help lists under a title.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+		root.AddCommand(cmd)
+	}
 }
 
 // usageArgs marks the errors of check as usage errors.

@@ -137,6 +137,23 @@ func TestRateFlag(t *testing.T) {
 	}
 }
 
+func TestCommasAreRefused(t *testing.T) {
+	for _, flag := range []string{"--rate=0,5MB/s", "--rate=1,500", "--record-size=100,2000", "--backlog=1,5GB"} {
+		if _, err := execute(t, "e2e", flag); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "ambiguous") {
+			t.Errorf("%s: %v", flag, err)
+		}
+	}
+}
+
+func TestHelpBeginsWithTheQuestions(t *testing.T) {
+	out, err := execute(t, "--help")
+	_, commands, _ := strings.Cut(out, "Usage:")
+	at := func(name string) int { return strings.Index(commands, "\n  "+name+" ") }
+	if err != nil || at("compare") < 0 || at("compare") > at("produce") || at("produce") > at("compact") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestLimitsCommand(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "limits.json")
 	out, err := execute(t, "limits", "--limits-dir", t.TempDir(), "--limits-time", "2ms", "--json", file)

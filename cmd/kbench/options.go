@@ -51,6 +51,7 @@ type commonOptions struct {
 	warmUp      time.Duration
 	duration    time.Duration
 	startAt     timeFlag
+	together    meeting
 	labels      map[string]string
 	brokerPID   int
 	cpus        []int
@@ -76,6 +77,8 @@ func (o *commonOptions) register(f *pflag.FlagSet) {
 	f.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "duration of unmeasured load at the start")
 	f.DurationVarP(&o.duration, "duration", "d", 10*time.Second, "duration of the measurement")
 	f.Var(&o.startAt, "start-at", "begin the load at this time, so that kbench report can merge the results of several processes")
+	f.Var(&o.together, "start-together", "begin the load when this many processes have left a file in the directory")
+	f.Lookup("start-together").Hidden = true // only a comparison gives it
 	f.StringToStringVar(&o.labels, "label", nil, "label of the result, key=value")
 	f.IntVar(&o.brokerPID, "broker-pid", 0, "process id of a local broker, to report its CPU time and memory")
 	f.IntSliceVar(&o.cpus, "cpus", nil, "CPU numbers to pin kbench to during the run")

@@ -56,11 +56,13 @@ func runProduce(cmd *cobra.Command, common *commonOptions, produce *produceOptio
 	if err := c.err(); err != nil {
 		return err
 	}
+	produce.warnOfIgnoredFlags(common, o)
 	s, err := begin(cmd, common)
 	if err != nil {
 		return err
 	}
 	defer s.target.close()
+	s.result.Workload = produce.describe(o)
 	before, err := s.target.ends(cmd.Context())
 	if err != nil {
 		return err

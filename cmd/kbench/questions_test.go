@@ -77,7 +77,7 @@ func TestCompareTwoAddresses(t *testing.T) {
 	settings, file := certificatestest.Listener(t)
 	secured, cached, dir := startKserver(t, settings...), startKserver(t, "log.write.caching", "true"), t.TempDir()
 	t.Setenv(asKbench, "1")
-	out, err := execute(t, "compare", "secured="+secured, cached, "--command-config", "secured="+file, "latency", "--rounds", "2",
+	out, err := execute(t, "compare", "secured="+secured, cached, "--command-config", "secured="+file, "latency", "--rounds", "2", "--max-warm-up", "0",
 		"-d", "200ms", "--prime", "200ms", "--warm-up", "0s", "--out", dir)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -85,6 +85,7 @@ func TestCompareTwoAddresses(t *testing.T) {
 	for _, want := range []string{
 		"secured against " + cached, "secured: an acknowledged record is on stable storage; 1 replica(s), min.insync.replicas=1; acks=all",
 		cached + ": an acknowledged record is in the page cache", "linger 0s", "Verdicts", "The durability differs", "few samples",
+		"whole machine's CPU without kbench", "workload of load: 2 producer(s)",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the output lacks %q:\n%s", want, out)

@@ -75,8 +75,11 @@ func (s *session) again(o *commonOptions) *session {
 	return &session{cmd: s.cmd, o: o, target: s.target, incidents: new(load.Incidents), result: &result}
 }
 
-// newWindow returns the window of a run. With --start-at, it first waits for that time.
+// newWindow returns the window of a run. With --start-at or --start-together, it first waits for the start.
 func (s *session) newWindow(warmUp, duration time.Duration) (load.Window, error) {
+	if err := s.o.together.await(s.cmd.Context()); err != nil {
+		return load.Window{}, err
+	}
 	if s.o.startAt.IsZero() {
 		return load.NewWindow(warmUp, duration), nil
 	}
@@ -109,7 +112,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	}
 	s.window = w
 	live := report.StartLive(os.Stderr, state)
-	costs := startCosts(s.o.brokerPID, w)
+	costs, lateness := startCosts(s.o.brokerPID, w), watchLateness(w)
 	var costErr error
 	run := func(ctx context.Context) error {
 		err := f(ctx)
@@ -117,7 +120,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 		if s.end = min(s.stopped, w.End); s.produced != nil && ctx.Err() == nil {
 			s.end = w.End // producers with a rate return after their last record
 		}
-		costErr = costs.stop(s.result)
+		s.result.Lateness, costErr = lateness(), costs.stop(s.result)
 		return err
 	}
 	if meters := slices.DeleteFunc([]*load.Meter{s.produced, s.consumed}, func(m *load.Meter) bool { return m == nil }); len(meters) > 0 {
@@ -133,7 +136,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	if s.result.Interrupted && errors.Is(err, context.Canceled) {
 		err = nil
 	}
-	s.result.WarmUpSeconds = seconds(w.From - w.Start)
+	s.result.WarmUpSeconds, s.result.MeasuredFrom = seconds(w.From-w.Start), pace.Wall(w.From).UTC().Truncate(time.Millisecond)
 	return errors.Join(cmp.Or(err, costErr), unpin())
 }
 

@@ -75,6 +75,7 @@ func (o *workload) open(cmd *cobra.Command, c *check) (*session, *load.ProduceOp
 	if err := c.err(); err != nil {
 		return nil, nil, err
 	}
+	o.produce.warnOfIgnoredFlags(&o.common, po)
 	s, err := begin(cmd, &o.common)
 	return s, po, err
 }
@@ -105,6 +106,10 @@ func (o *workload) measure(s *session) error {
 	defer consumers.close()
 	if err != nil {
 		return err
+	}
+	s.result.Workload = o.produce.describe(po)
+	if co != nil {
+		s.result.Workload += "; " + describeConsumers(consumers.options[0], o.groups)
 	}
 	producers, err := s.prepareProducers(po)
 	defer producers.close()

@@ -9,9 +9,9 @@ import (
 // Throttling counts how often a cgroup's CPU quota has stopped its processes. The kernel grants the quota once in each period, by
 // default of 100 ms. A group that uses it up does not run until the period ends (Documentation/scheduler/sched-bwc.rst of Linux).
 type Throttling struct {
-	Cores     float64 // the quota; 0 if there is none
-	Periods   int64   // in which the group wanted to run
-	Throttled int64   // the periods in which it used up its quota
+	Cores     float64 `json:"cores"`     // the quota; 0 if there is none
+	Periods   int64   `json:"periods"`   // in which the group wanted to run
+	Throttled int64   `json:"throttled"` // the periods in which it used up its quota
 }
 
 // Share returns the throttled share of the periods, from 0 to 1.

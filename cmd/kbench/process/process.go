@@ -21,6 +21,8 @@ import (
 // ticksPerSecond is USER_HZ, the unit of times in /proc/PID/stat; it is 100 on every Linux Go runs on (proc(5)).
 const ticksPerSecond = 100
 
+const tick = time.Second / ticksPerSecond
+
 // maxDescendants bounds the processes that are added up for one root.
 const maxDescendants = 4096
 
@@ -31,6 +33,8 @@ type Usage struct {
 	PeakRSSBytes int64         // sum of each process's own peak
 	Threads      int
 	Processes    int
+
+	compilers compilerThreads // see Compiler
 }
 
 // CPU is user and system time together.
@@ -41,7 +45,7 @@ var ErrGone = errors.New("no such process")
 
 // Read returns the usage of pid, all its threads and all its living descendants.
 func Read(pid int) (Usage, error) {
-	var sum Usage
+	sum := Usage{compilers: compilerThreads{}}
 	queue := []int{pid}
 	for i := 0; i < len(queue) && i < maxDescendants; i++ {
 		u, err := readOne(queue[i])
@@ -57,6 +61,9 @@ func Read(pid int) (Usage, error) {
 		sum.PeakRSSBytes += u.PeakRSSBytes
 		sum.Threads += u.Threads
 		sum.Processes++
+		if name, _ := readFile(fmt.Sprintf("/proc/%d/comm", queue[i])); name == "java\n" {
+			sum.compilers.read(queue[i])
+		}
 		queue = append(queue, children(queue[i])...)
 	}
 	return sum, nil
@@ -129,7 +136,7 @@ func parseMachine(text string) (m MachineTime, err error) {
 		if i == 8 {
 			to = &m.Stolen
 		}
-		*to += time.Duration(n) * (time.Second / ticksPerSecond)
+		*to += time.Duration(n) * tick
 	}
 	return m, nil
 }
@@ -170,27 +177,36 @@ func readFile(name string) (string, error) {
 	return string(b), err
 }
 
-// parseStat reads CPU times and the number of threads from the text of /proc/PID/stat. The command name, in
-// parentheses, may itself hold spaces and parentheses, so fields count from the last ')'.
-func parseStat(stat string) (Usage, error) {
+// The numbers of the fields of a stat file that follow the command name (proc(5)).
+const (
+	utime, stime, cutime, cstime = 11, 12, 13, 14
+	numThreads                   = 17
+)
+
+// statFields reads those fields from the text of a stat file. The command name, in parentheses, may itself hold spaces and
+// parentheses, so fields count from the last ')'.
+func statFields(stat string) (v [numThreads + 1]int64, err error) {
 	i := strings.LastIndexByte(stat, ')')
 	f := strings.Fields(stat[i+1:])
-	if i < 0 || len(f) < 18 {
-		return Usage{}, fmt.Errorf("cannot parse the stat file: %.80q", stat)
+	if i < 0 || len(f) < len(v) {
+		return v, fmt.Errorf("cannot parse the stat file: %.80q", stat)
 	}
-	var v [18]int64
-	for _, n := range []int{11, 12, 13, 14, 17} { // utime, stime, cutime, cstime, num_threads
-		var err error
+	for _, n := range []int{utime, stime, cutime, cstime, numThreads} {
 		if v[n], err = strconv.ParseInt(f[n], 10, 64); err != nil {
-			return Usage{}, fmt.Errorf("cannot parse the stat file: %w", err)
+			return v, fmt.Errorf("cannot parse the stat file: %w", err)
 		}
 	}
-	const tick = time.Second / ticksPerSecond
+	return v, nil
+}
+
+// parseStat reads CPU times and the number of threads from the text of /proc/PID/stat.
+func parseStat(stat string) (Usage, error) {
+	v, err := statFields(stat)
 	return Usage{
-		User:    time.Duration(v[11]+v[13]) * tick,
-		System:  time.Duration(v[12]+v[14]) * tick,
-		Threads: int(v[17]),
-	}, nil
+		User:    time.Duration(v[utime]+v[cutime]) * tick,
+		System:  time.Duration(v[stime]+v[cstime]) * tick,
+		Threads: int(v[numThreads]),
+	}, err
 }
 
 // field returns the first number after name in a "Name:  number unit" text, 0 when absent.

@@ -10,7 +10,7 @@ import (
 //go:embed builtin/*.scenario
 var builtIn embed.FS
 
-// The names of the built-in scenarios. For two systems, the usual ones take about five minutes.
+// The names of the built-in scenarios.
 var (
 	usual   = []string{"throughput", "latency", "services", "consume"}
 	further = []string{"capacity", "backlog", "transactions"}

@@ -15,7 +15,7 @@ const Syntax = `A scenario file has one directive per line. Blank lines and line
   setup COMMAND...         runs once per system, before the rounds
   run NAME COMMAND...      a measured run in every round; several runs execute in order
   evict                    drops the system's files from the page cache before the next run
-  beside NAME COMMAND...   a measured run that is concurrent with the preceding run
+  beside NAME COMMAND...   a measured run that starts together with the preceding run
   show FIGURE[@RUN] [/ FIGURE[@RUN]]
                            a line of the result: a figure of a run, or the ratio of two figures
   headline TEXT            includes the preceding line in the summary, under this name; a leading "- " stands for

@@ -266,7 +266,7 @@ var allowed = []rule{
 		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...", "protocol",
 		"security/clientconfig", "security/providers", "web/...",
 	}},
-	{"cmd/kbench/...", []string{"client", "client/connflags", "cmd/kbench/..."}},
+	{"cmd/kbench/...", []string{"client", "client/command", "client/connflags", "cmd/kbench/..."}},
 	{"bench/hostile/odd", []string{"protocol/..."}},
 	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testkit", "internal/testkit/testport"}},
 }

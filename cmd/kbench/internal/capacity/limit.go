@@ -19,35 +19,91 @@ func (s *Search) limit(best, bad, shortFailure *report.Step) (limit, reason stri
 		return report.LimitMaxRate, "--max-rate, so the cluster may sustain more", nil
 	}
 	at := "at " + report.Rate(bad.BytesPerSecond)
-	busy := bad.BusyPercent / 100
 	switch {
 	case bad.Throttled && s.quota != nil && s.quota.Achieved > 0:
 		return report.LimitQuota, "a quota: the cluster throttled kbench to about " +
 			report.Rate(s.quota.BytesPerSecond*s.quota.Achieved/s.quota.Rate), nil
 	case bad.Throttled:
 		return report.LimitQuota, "a quota: the cluster throttled kbench " + at, nil
-	case bad.ClientCores >= saturated*float64(s.Cores), busy >= saturated && bad.ClientCores >= busy*float64(s.Cores)/2:
-		return report.LimitKbench, fmt.Sprintf("kbench itself: %s it used %.1f of its %d cores", at, bad.ClientCores, s.Cores), nil
-	case busy >= saturated && !s.Local:
-		return report.LimitKbench, fmt.Sprintf("kbench itself: %s the CPUs of its machine were %.0f %% busy", at, bad.BusyPercent), nil
-	case !s.FixedProducers && s.Producers == s.MaxProducers:
-		return report.LimitKbench, fmt.Sprintf("kbench itself: it cannot run more than %d producers", s.Producers), nil
+	}
+	if why := s.ownLimit(best, bad); why != "" {
+		return report.LimitKbench, "kbench itself: " + at + " " + why, nil
 	}
 	// A producer has a fixed number of bytes in flight, so a long round trip limits it before the cluster does.
 	if s.FixedProducers && best != nil && shortFailure != nil &&
-		shortFailure.Rate <= best.Rate*probeFactor && shortFailure.Rate*probeFactor <= s.Max && busy < saturated {
+		shortFailure.Rate <= best.Rate*probeFactor && shortFailure.Rate*probeFactor <= s.Max && !busy(bad) {
 		probe, err := s.run(report.Step{Rate: shortFailure.Rate * probeFactor, MoreProducers: true})
 		if err != nil || probe.Sustained {
 			return report.LimitKbench, fmt.Sprintf("kbench itself: with more than its %d producers, a short step reached %s", s.Producers,
 				report.Rate(probe.BytesPerSecond)), err
 		}
 	}
-	reason = fmt.Sprintf("the cluster: %s the p99 was %s", at, report.Duration(bad.P99))
+	if why := s.doubt(bad); why != "" {
+		return report.LimitUnknown, "kbench or the cluster: " + at + " " + why, nil
+	}
+	return report.LimitCluster, s.againstCluster(bad, at), nil
+}
+
+// busy reports whether the CPUs of kbench's machine were a bottleneck in a step.
+func busy(step *report.Step) bool { return step.BusyPercent >= 100*saturated }
+
+// late reports whether kbench's own lateness explains that a step has failed.
+func (s *Search) late(bad *report.Step) bool { return bad.Lateness.Explains(max(bad.P99, s.Bound)) }
+
+// ownLimit returns the evidence that kbench has made a step fail, or "".
+func (s *Search) ownLimit(best, bad *report.Step) string {
+	cores := float64(s.Cores)
+	usesMost := busy(bad) && bad.ClientCores >= bad.BusyPercent/100*cores/2
+	throttled := bad.CPUQuota != nil && bad.CPUQuota.Throttled > 0
+	// Batches fill before they have lingered at a high rate, so the wait can only explain that the lowest rates fail.
+	waitsTooLong := best == nil && !bad.Behind && s.OwnWait >= s.Bound/2 && bad.P99-s.OwnWait <= s.Bound
+	switch {
+	case report.Starved(bad.CPUQuota), throttled && s.late(bad):
+		return bad.CPUQuota.String()
+	case bad.ClientCores >= saturated*cores, usesMost:
+		return fmt.Sprintf("it used %.1f of its %d cores", bad.ClientCores, s.Cores)
+	case busy(bad) && !s.Local:
+		return fmt.Sprintf("the CPUs of its machine were %.0f %% busy", bad.BusyPercent)
+	case s.late(bad) && !busy(bad):
+		return fmt.Sprintf("it was paused or waited for a CPU, and ran late by %v", bad.Lateness)
+	case waitsTooLong:
+		return fmt.Sprintf("the p99 was %s, of which it may itself wait %v; lower --linger or --fetch-max-wait",
+			report.Duration(bad.P99), s.OwnWait)
+	case !s.FixedProducers && s.Producers == s.MaxProducers:
+		return fmt.Sprintf("it could not run more than %d producers", s.Producers)
+	}
+	return ""
+}
+
+// doubt returns why a step that kbench has not clearly made fail is still no evidence against the cluster, or "".
+func (s *Search) doubt(bad *report.Step) string {
+	switch {
+	case bad.Lateness == nil:
+		return "the step was too short to tell whether kbench ran on time"
+	case s.late(bad):
+		return fmt.Sprintf("the CPUs that they share were %.0f %% busy, and kbench ran late by %v; give it a machine of its own",
+			bad.BusyPercent, bad.Lateness)
+	case bad.OnlyConsumers && !busy(bad):
+		return "only the consumers fell behind; more --consumers and --partitions show whether kbench has too few"
+	}
+	return ""
+}
+
+// againstCluster returns the evidence that the cluster has made a step fail: kbench ran on time, and had CPU time to spare.
+func (s *Search) againstCluster(bad *report.Step, at string) string {
+	who, symptom := "the cluster", "the p99 was "+report.Duration(bad.P99)
+	if !s.Local {
+		who = "the cluster or the network to it"
+	}
 	if bad.Behind {
-		reason = fmt.Sprintf("the cluster: %s the backlog grew", at)
+		symptom = "the backlog grew"
 	}
-	if s.Local && busy >= saturated {
-		reason += fmt.Sprintf(", while kbench used %.1f of the %d cores that they share", bad.ClientCores, s.Cores)
+	cores := fmt.Sprintf("%.1f of its %d cores", bad.ClientCores, s.Cores)
+	switch {
+	case s.Local && busy(bad):
+		cores = fmt.Sprintf("%.1f of the %d cores that they share", bad.ClientCores, s.Cores)
+	case bad.CPUQuota != nil:
+		cores = fmt.Sprintf("%.2f cores of its quota of %.3g", bad.ClientCores, bad.CPUQuota.Cores)
 	}
-	return report.LimitCluster, reason, nil
+	return fmt.Sprintf("%s: %s %s, while kbench used %s and was only %s late at p99", who, at, symptom, cores, report.Duration(bad.Lateness.P99))
 }

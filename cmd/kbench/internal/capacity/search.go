@@ -15,6 +15,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"kserver/cmd/kbench/internal/report"
 )
@@ -35,6 +36,10 @@ type Search struct {
 	Precision  float64 // the search ends when the lowest failed rate is within this fraction of the result
 	// Try runs a step that has Rate, Long, Producers and PastBurst, and fills in the rest. An error ends the search.
 	Try func(*report.Step) error
+
+	Bound time.Duration // of the p99
+	// OwnWait is how long the clients' settings may hold a record back, such as the linger.
+	OwnWait time.Duration
 
 	Cores     int  // that kbench may use
 	Local     bool // the cluster runs on this machine

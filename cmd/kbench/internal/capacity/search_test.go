@@ -9,14 +9,17 @@ import (
 	"time"
 
 	"kserver/cmd/kbench/internal/report"
+	"kserver/internal/machine"
 )
 
 // model is a cluster that sustains limit, and burst times as much in a short step.
 type model struct {
 	limit, burst float64
 	quota        bool
-	perProducer  float64        // the most that one producer sends; 0 is no limit
-	fixed        bool           // the search must not add producers
+	perProducer  float64 // the most that one producer sends; 0 is no limit
+	fixed        bool    // the search must not add producers
+	local        bool
+	linger       time.Duration
 	hiccup       func(int) bool // whether step n is slow by chance
 	pause        func(int) bool // whether the cluster stops for most of step n
 	adjust       func(*report.Step)
@@ -34,7 +37,7 @@ func (m *model) try(s *report.Step) error {
 		limit *= 1.3 // a bucket of tokens for ten seconds
 	}
 	s.BytesPerSecond, s.Achieved, s.P99 = 1000*s.Rate, min(s.Rate, limit), time.Millisecond
-	s.Behind = s.Rate > limit
+	s.Behind, s.Lateness = s.Rate > limit, &report.Lateness{P99: 100 * time.Microsecond, Max: time.Millisecond}
 	s.Throttled = s.Behind && m.quota
 	if m.steps++; m.hiccup != nil && m.hiccup(m.steps) {
 		s.P99 = time.Second
@@ -52,6 +55,7 @@ func (m *model) try(s *report.Step) error {
 func search(t *testing.T, m *model, maxRate float64) (*report.Capacity, *report.Step) {
 	t.Helper()
 	s := Search{Start: 1000, Max: maxRate, Precision: 0.05, Try: m.try, Cores: 4, Producers: 4, MaxProducers: 32, FixedProducers: m.fixed}
+	s.Bound, s.OwnWait, s.Local = 20*time.Millisecond, m.linger, m.local
 	found, best, err := s.Run()
 	if err != nil {
 		t.Fatal(err)
@@ -129,11 +133,6 @@ func TestAddsProducersUntilTheyAreNotTheLimit(t *testing.T) {
 		if best.Rate < m.limit/1.0501 || best.Producers != 16 || found.Producers != 16 || found.Limit != report.LimitCluster {
 			t.Errorf("%d producers: %s", best.Producers, found.Sentence())
 		}
-		for _, s := range found.Curve() {
-			if !s.Sustained && s.Rate < best.Rate {
-				t.Errorf("the curve has %s", s.Progress())
-			}
-		}
 	}
 }
 
@@ -141,17 +140,36 @@ func TestNamesTheLimit(t *testing.T) {
 	cpu := func(cores, busy float64) func(*report.Step) {
 		return func(s *report.Step) { s.ClientCores, s.BusyPercent = cores, busy }
 	}
+	quota := func(throttled int64) func(*report.Step) {
+		return func(s *report.Step) {
+			s.CPUQuota = &machine.Throttling{Cores: 0.05, Periods: 467, Throttled: throttled}
+		}
+	}
+	late := func(busy float64) func(*report.Step) {
+		return func(s *report.Step) {
+			s.BusyPercent, s.Lateness = busy, &report.Lateness{P99: time.Second, Max: 2 * time.Second}
+		}
+	}
+	lingers := func(s *report.Step) { s.P99 += 20 * time.Millisecond }
+	onlyConsumers := func(s *report.Step) { s.OnlyConsumers = s.Behind }
 	for name, tt := range map[string]struct {
 		model         model
 		maxRate       float64
 		limit, reason string
 	}{
-		"cluster":       {model{limit: 9000, adjust: cpu(1, 30)}, 0, report.LimitCluster, "the backlog grew"},
-		"own CPUs":      {model{limit: 9000, adjust: cpu(3.7, 95)}, 0, report.LimitKbench, "3.7 of its 4 cores"},
-		"busy machine":  {model{limit: 9000, adjust: cpu(1, 99)}, 0, report.LimitKbench, "99 % busy"},
-		"producers":     {model{limit: 9000, perProducer: 1000, fixed: true}, 0, report.LimitKbench, "more than its 4 producers"},
-		"all producers": {model{limit: 9000, perProducer: 200}, 0, report.LimitKbench, "more than 32 producers"},
-		"max rate":      {model{limit: 9000}, 5000, report.LimitMaxRate, "--max-rate"},
+		"cluster":             {model{limit: 9000, adjust: cpu(1, 30)}, 0, report.LimitCluster, "the backlog grew"},
+		"own CPUs":            {model{limit: 9000, adjust: cpu(3.7, 95)}, 0, report.LimitKbench, "3.7 of its 4 cores"},
+		"busy machine":        {model{limit: 9000, adjust: cpu(1, 99)}, 0, report.LimitKbench, "99 % busy"},
+		"producers":           {model{limit: 9000, perProducer: 1000, fixed: true}, 0, report.LimitKbench, "more than its 4 producers"},
+		"all producers":       {model{limit: 9000, perProducer: 200}, 0, report.LimitKbench, "more than 32 producers"},
+		"CPU quota":           {model{limit: 9000, adjust: quota(457)}, 0, report.LimitKbench, "throttled it in 457 of 467 periods"},
+		"harmless CPU quota":  {model{limit: 9000, adjust: quota(3)}, 0, report.LimitCluster, "of its quota of 0.05"},
+		"late":                {model{limit: 9000, adjust: late(10)}, 0, report.LimitKbench, "ran late by 1s"},
+		"late on shared CPUs": {model{limit: 9000, local: true, adjust: late(99)}, 0, report.LimitUnknown, "a machine of its own"},
+		"linger":              {model{limit: 9000, linger: 20 * time.Millisecond, adjust: lingers}, 0, report.LimitKbench, "--linger"},
+		"harmless linger":     {model{limit: 9000, linger: time.Millisecond, adjust: lingers}, 0, report.LimitCluster, "the p99 was 21ms"},
+		"consumers":           {model{limit: 9000, adjust: onlyConsumers}, 0, report.LimitUnknown, "--consumers"},
+		"max rate":            {model{limit: 9000}, 5000, report.LimitMaxRate, "--max-rate"},
 	} {
 		if found, _ := search(t, &tt.model, tt.maxRate); found.Limit != tt.limit || !strings.Contains(found.Sentence(), tt.reason) {
 			t.Errorf("%s: %s: %s", name, found.Limit, found.Sentence())

@@ -41,7 +41,23 @@ type Series struct {
 	Points      []Point
 	Line, Marks bool
 	Dashed      bool
-	Crosses     bool // as marks, instead of dots
+	Shape       Shape // of the marks
+}
+
+// Shape is a kind of mark.
+type Shape int
+
+// The shapes.
+const (
+	Dot Shape = iota
+	Ring
+	Triangle
+	Cross
+)
+
+var glyphs = [...]draw.GlyphStyle{
+	Dot: {Shape: draw.CircleGlyph{}, Radius: 2.5}, Ring: {Shape: draw.RingGlyph{}, Radius: 2.5},
+	Triangle: {Shape: draw.TriangleGlyph{}, Radius: 3.5}, Cross: {Shape: draw.CrossGlyph{}, Radius: 5},
 }
 
 // Chart is a plot of series. Points that a logarithmic axis cannot show are left out.
@@ -67,10 +83,8 @@ func (c *Chart) SVG() ([]byte, error) {
 			return nil, fmt.Errorf("plot %s: %w", c.Title, err)
 		}
 		line.Color, line.Width = palette[s.Colour%len(palette)], 1.5
-		marks.Color, marks.Shape, marks.Radius = line.Color, draw.CircleGlyph{}, 2.5
-		if s.Crosses {
-			marks.Shape, marks.Radius = draw.CrossGlyph{}, 5
-		}
+		marks.GlyphStyle = glyphs[s.Shape]
+		marks.Color = line.Color
 		if s.Dashed {
 			line.Color, line.Width, line.Dashes = grey, 1, []vg.Length{4, 3}
 		}

@@ -66,6 +66,8 @@ func pair() []System {
 	}
 }
 
+var meetingDir = regexp.MustCompile(`(--start-together=\d+:).*`)
+
 // options returns options that run programs with exec and append every call to log, one per line.
 func options(t *testing.T, log *[]string, exec Exec) *Options {
 	var mu sync.Mutex
@@ -77,7 +79,7 @@ func options(t *testing.T, log *[]string, exec Exec) *Options {
 	return &Options{
 		Scenario: parsed(t), Systems: pair(), Rounds: 2, Duration: 5 * time.Second, WarmUp: time.Second, Prime: 2 * time.Second, KBench: "kbench",
 		Exec: func(ctx context.Context, program []string) (json.RawMessage, string, error) {
-			note("%s", strings.Join(program, " "))
+			note("%s", meetingDir.ReplaceAllString(strings.Join(program, " "), "${1}DIR"))
 			return exec(ctx, program)
 		},
 		Settle:   func(s *System) error { note("settle %s", s.Name); return nil },
@@ -101,6 +103,7 @@ func TestCompareInterleaves(t *testing.T) {
 		"kbench produce --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration 2s --broker-pid 7 -t cold",
 		"kbench produce --driver raw --bootstrap-server h:2 --topic tail-theirs --warm-up 1s --duration 2s -t cold --topic-config a=b",
 	}
+	const together = " --start-together=2:DIR"
 	for round := range 3 {
 		duration, theirs, verify := "5s", "5s", ""
 		if round == 0 {
@@ -112,9 +115,9 @@ func TestCompareInterleaves(t *testing.T) {
 				duration, verify, round),
 			"settle ours", "evict /ours",
 			fmt.Sprintf("kbench consume --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7 -t cold",
-				duration),
+				duration) + together,
 			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7%s -t tail-%d",
-				duration, verify, round),
+				duration, verify, round) + together,
 		}
 		second := []string{
 			"settle theirs",
@@ -325,9 +328,10 @@ func TestFiguresOfAResult(t *testing.T) {
 	full, err := json.Marshal(map[string]any{
 		"capacity": report.Capacity{RecordsPerSecond: 1, BytesPerSecond: 1}, "backlog": report.Backlog{BytesPerSecond: 1},
 		"produce": flow, "consume": flow, "end_to_end": map[string]int{"p50_ns": 1, "p99_ns": 1, "p999_ns": 1}, "client": report.Cost{},
-		"broker":       report.Cost{CPUPerGB: 1, CPUPerMillion: 1, MaxRSSBytes: 1},
-		"transactions": report.Transactions{PerSecond: 1, Latency: one, Commit: one},
-		"rebalances":   report.Rebalances{BrokerCPUSeconds: 1, Latency: one, Waits: one}, "compaction": report.Compaction{},
+		"broker":        report.Cost{CPUPerGB: 1, CPUPerMillion: 1, MaxRSSBytes: 1},
+		"whole_machine": report.Cost{CPUPerGB: 1, CPUPerMillion: 1},
+		"transactions":  report.Transactions{PerSecond: 1, Latency: one, Commit: one},
+		"rebalances":    report.Rebalances{BrokerCPUSeconds: 1, Latency: one, Waits: one}, "compaction": report.Compaction{},
 		"first_ack": map[string]int{"median_ms": 1}, "after_kill": map[string]int{"median_ms": 1}, "idle_rss": 1, "other_cores": 1, "stolen_percent": 1, "idle_cpu_percent": 1,
 	})
 	if err != nil {

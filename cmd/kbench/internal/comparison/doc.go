@@ -3,6 +3,7 @@
 //
 //	System    a broker, or a program that measures another product, and its durability   (system.go)
 //	Compare   runs a scenario in the order A B C, C B A, ...                             (rounds.go)
+//	          after a warm-up, and with concurrent runs                                  (warm_up.go, beside.go)
 //	Outcome   the raw results of a scenario; Results is a file of outcomes               (outcome.go)
 //	Figure    a named number in a run's result                                           (figure.go)
 //	Line      one figure for all systems, with spreads, ratios and verdicts              (line.go, spread.go)

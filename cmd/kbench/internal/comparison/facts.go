@@ -26,6 +26,26 @@ type facts struct {
 	synced   string
 	replicas int
 	local    bool
+	broker   report.Cost // the sum of its CPU times
+	stolen   float64     // the highest percentage of a run
+}
+
+// noticeableSteal is the percentage of CPU time from which the hypervisor's share is reported.
+const noticeableSteal = 1
+
+// Workloads returns what each run has sent and read in its first round. A search has another rate on each system, so it has none.
+func (o *Outcome) Workloads() (all []string) {
+	seen := map[string]bool{}
+	for _, m := range o.Runs {
+		if seen[m.Run] {
+			continue
+		}
+		seen[m.Run] = true
+		if r := decoded(m.Result); r.Workload != "" && r.Capacity == nil {
+			all = append(all, fmt.Sprintf("workload of %s: %s", m.Run, r.Workload))
+		}
+	}
+	return all
 }
 
 func (o *Outcome) facts() (all []facts) {
@@ -43,7 +63,11 @@ func (o *Outcome) facts() (all []facts) {
 
 func (f *facts) add(r *report.Result) {
 	e := &r.Endpoint
-	f.local = f.local || e.Local()
+	f.local, f.stolen = f.local || e.Local(), max(f.stolen, r.StolenPercent)
+	if r.Broker != nil {
+		f.broker.CPUSeconds += r.Broker.CPUSeconds
+		f.broker.CompilerSeconds += r.Broker.CompilerSeconds
+	}
 	if e.Guess != "" {
 		f.Version = cmp.Or(f.Version, fmt.Sprintf("%d broker(s) with the APIs of Kafka %s", e.Brokers, strings.TrimPrefix(e.Guess, "v")))
 	}
@@ -64,6 +88,9 @@ func (f facts) String() string {
 	if f.Durability == "" {
 		parts[0] = ""
 	}
+	if f.broker.CompilerSeconds > 0 {
+		parts = append(parts, fmt.Sprintf("the JVM's compiler used %.0f %% of its CPU time", 100*f.broker.CompilerShare()))
+	}
 	parts = slices.DeleteFunc(parts, func(s string) bool { return s == "" })
 	return strings.TrimSuffix(f.Name+": "+strings.Join(parts, "; "), ": ")
 }
@@ -79,6 +106,9 @@ func (r *Results) caveats() (all []string) {
 		systems := o.facts()
 		for _, f := range systems {
 			first := systems[0]
+			if f.stolen >= noticeableSteal {
+				add("The hypervisor took up to %.0f %% of the machine's CPU time in a run of %s on %s.", f.stolen, o.Scenario, f.Name)
+			}
 			if first.synced != "" && f.synced != "" && first.synced != f.synced {
 				add("The durability differs: an acknowledged record is %s on %s, and %s on %s.", first.synced, first.Name, f.synced, f.Name)
 			}

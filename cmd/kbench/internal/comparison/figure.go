@@ -61,6 +61,8 @@ var figures = []Figure{
 	{"e2e.p999", "end to end p99.9", "ms", "end_to_end.p999_ns", perMilli, lower},
 	{"broker.cpu_gb", "broker CPU", "s/GB", "broker.cpu_seconds_per_gb", 1, lower},
 	{"broker.cpu_record", "broker CPU", "us/record", "broker.cpu_seconds_per_million_records", 1, lower},
+	{"machine.cpu_gb", "whole machine's CPU without kbench", "s/GB", "whole_machine.cpu_seconds_per_gb", 1, lower},
+	{"machine.cpu_record", "whole machine's CPU without kbench", "us/record", "whole_machine.cpu_seconds_per_million_records", 1, lower},
 	{"broker.cores", "broker CPU", "cores", "broker.cores", 1, neither},
 	{"broker.rss", "broker RSS", "MiB", "broker.max_rss_bytes", perMiB, lower},
 	{"client.cores", "client CPU", "cores", "client.cores", 1, neither},
@@ -96,14 +98,16 @@ func FigureNames() (text string) {
 }
 
 // divided reports whether the figure is a cost per byte or per record.
-func (f Figure) divided() bool { return strings.HasPrefix(f.path, "broker.cpu_seconds_per_") }
+func (f Figure) divided() bool { return strings.Contains(f.path, ".cpu_seconds_per_") }
+
+func (f Figure) isLatency() bool { return strings.HasSuffix(f.path, "_ns") }
 
 // in finds the figure in the JSON of a result; ok is false when it has none.
 func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
 	if f.divided() {
 		r := decoded(result)
 		r.DivideCosts()
-		result, _ = json.Marshal(map[string]any{"broker": r.Broker}) // after an error, there is no figure
+		result, _ = json.Marshal(map[string]any{"broker": r.Broker, "whole_machine": r.WholeMachine}) // after an error, there is no figure
 	}
 	parent := f.path[:strings.LastIndexByte(f.path, '.')+1]
 	if count, _ := lookUp(result, parent+"count"); string(count) == "0" { // earlier releases wrote a latency of 0 without samples

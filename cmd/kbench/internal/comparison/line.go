@@ -2,6 +2,8 @@ package comparison
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"kserver/cmd/kbench/scenario"
 )
@@ -18,6 +20,11 @@ type Line struct {
 	Advantages []Advantage
 	rounds     map[string]byRound // by system
 	Verdicts   []Verdict
+}
+
+// measured reports whether any system has the figure.
+func (l *Line) measured() bool {
+	return slices.ContainsFunc(l.Values, func(v Spread) bool { return v.Rounds > 0 })
 }
 
 func (l *Line) name() string {
@@ -49,6 +56,18 @@ func (o *Outcome) Lines() ([]Line, error) {
 			return nil, fmt.Errorf("scenario %s: %w", o.Scenario, err)
 		}
 		lines = append(lines, l)
+		// A broker may leave work to the kernel's threads, as Kafka does with its writeback. So its own CPU time never stands alone.
+		per, isCPU := strings.CutPrefix(show.Of.Figure, "broker.cpu_")
+		whole := scenario.Show{Of: scenario.Ref{Figure: "machine.cpu_" + per, Run: show.Of.Run}}
+		if !isCPU || show.Per != nil || slices.ContainsFunc(sc.Shows, func(s scenario.Show) bool { return s.Of == whole.Of }) {
+			continue
+		}
+		if l, err = o.line(whole, manyRuns); err != nil {
+			return nil, fmt.Errorf("scenario %s: %w", o.Scenario, err)
+		}
+		if l.measured() {
+			lines = append(lines, l)
+		}
 	}
 	return lines, nil
 }

@@ -76,7 +76,15 @@ func (c Check) kind() string {
 }
 
 // unsound lists the beginnings of the warnings whose runs did not measure what the scenario asks for.
-var unsound = []string{"rate missed", "limited by kbench", "limited by --max-rate"}
+var unsound = []string{"rate missed", report.LimitedByKbench, "limited by --max-rate", notSettled, noOverlap}
+
+// unsoundFor returns those that apply to a figure. kbench's lateness falsifies only latencies.
+func unsoundFor(figure string) []string {
+	if f, err := FigureOf(figure); err == nil && f.isLatency() {
+		return append(slices.Clip(unsound), report.KbenchLate)
+	}
+	return unsound
+}
 
 // void returns why a line allows no verdict on these systems, or "".
 func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
@@ -87,7 +95,7 @@ func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
 		if c.faulty() {
 			return "faults on " + c.System
 		}
-		for _, kind := range unsound {
+		for _, kind := range unsoundFor(show.Of.Figure) {
 			if strings.HasPrefix(c.Fault, kind) && (c.Run == show.Of.Run || show.Per != nil && c.Run == show.Per.Run) {
 				why = kind + " on " + c.System
 			}

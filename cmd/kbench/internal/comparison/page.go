@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"kserver/cmd/kbench/internal/chart"
 	"kserver/cmd/kbench/internal/report"
@@ -82,7 +81,6 @@ func (s section) Plots() (plots []report.Plot, _ error) {
 			suffix = " (" + run + ")"
 		}
 		charts := report.NewCharts(suffix)
-		charts.Capacity.YLabel = "p99, ms"
 		for i, side := range s.Systems {
 			if r := s.typical(side.Name, run); r != nil {
 				addCurves(charts, side.Name, i, r)
@@ -99,8 +97,7 @@ func (s section) Plots() (plots []report.Plot, _ error) {
 
 func addCurves(charts *report.Charts, name string, colour int, r *report.Result) {
 	if r.Capacity != nil { // the other curves of two systems would belong to different rates
-		charts.AddSteps(name, colour, r.Capacity, func(s *report.Step) time.Duration { return s.P99 })
-		charts.AddOverloaded(name+", overloaded", colour, r.Capacity)
+		charts.AddSteps(name+", ", colour, r.Capacity)
 		return
 	}
 	if r.EndToEnd != nil {

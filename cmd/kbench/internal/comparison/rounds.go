@@ -13,16 +13,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"kserver/cmd/kbench/integrity"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/scenario"
 )
-
-// besideGrace is how long a concurrent run may continue after the main run has ended.
-const besideGrace = time.Second
 
 // maxAgain is the maximum number of times that a disturbed run is repeated.
 const maxAgain = 2
@@ -44,8 +40,11 @@ type Options struct {
 	Short    bool          // ignore the scenario's minimum run duration
 	WarmUp   time.Duration // duration of unmeasured load at the start of each run
 	Prime    time.Duration // duration of each run in the unmeasured first round
-	KBench   string        // the program to run commands with
-	Exec     Exec
+	// MaxWarmUp bounds the passes that follow the first round until a system has settled (warm_up.go). With 0 there are none.
+	MaxWarmUp time.Duration
+	Now       func() time.Time // the clock of that bound
+	KBench    string           // the program to run commands with
+	Exec      Exec
 	// Settle is called before every run. It waits until the writes of earlier runs are on disk, so
 	// that they do not slow down the next system.
 	Settle func(s *System) error
@@ -72,8 +71,8 @@ type comparison struct {
 	checks []Check
 }
 
-// Compare runs the scenario. An unmeasured first round warms up the systems, and every record that
-// kbench produces in it is read back and verified. Compare fills in the outcome's Runs and Checks,
+// Compare runs the scenario. Every record that kbench produces in an unmeasured first round is read back
+// and verified, and the systems then warm up until they have settled. Compare fills in the outcome's Runs and Checks,
 // and the fields that come from the scenario and the options; the caller sets the others.
 func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 	if err := o.Check(); err != nil {
@@ -90,12 +89,14 @@ func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 	}
 	for round := range o.Rounds + 1 {
 		for i := range turns(o.Systems, round) {
-			for j := range o.Scenario.Runs {
-				s, r := &o.Systems[i], &o.Scenario.Runs[j]
-				if err := c.undisturbed(ctx, round, s, r); err != nil {
-					return nil, fmt.Errorf("round %d of %s: %w", round, s.Name, err)
-				}
+			if err := c.round(ctx, round, &o.Systems[i]); err != nil {
+				return nil, fmt.Errorf("round %d of %s: %w", round, o.Systems[i].Name, err)
 			}
+		}
+	}
+	for i := range o.Systems {
+		if o.MaxWarmUp > 0 {
+			c.checkRounds(&o.Systems[i])
 		}
 	}
 	out := &Outcome{
@@ -158,7 +159,7 @@ func (o *Options) Check() error {
 func (c *comparison) setUp(ctx context.Context, s *System) error {
 	for _, command := range c.Scenario.Setup {
 		c.say("%s: setup    %-12s %s", c.Scenario.Name, s.Name, command)
-		result, fault, err := c.Exec(ctx, c.program(s, command, 0, c.Prime, false))
+		result, fault, err := c.Exec(ctx, c.program(s, command, turn{duration: c.Prime}))
 		if err == nil && fault != "" {
 			err = errors.New(fault)
 		}
@@ -172,33 +173,62 @@ func (c *comparison) setUp(ctx context.Context, s *System) error {
 	return nil
 }
 
-// undisturbed measures r, repeats it if other processes disturbed it, and stores the result.
-func (c *comparison) undisturbed(ctx context.Context, round int, s *System, r *scenario.Run) error {
+// turn says how a run is to be measured.
+type turn struct {
+	round    int // 0 is unmeasured
+	duration time.Duration
+	verify   bool
+}
+
+// round runs the scenario once on a system.
+func (c *comparison) round(ctx context.Context, round int, s *System) error {
+	t, name := turn{round: round, duration: c.counted()}, fmt.Sprintf("round %d/%d", round, c.Rounds)
+	if round == 0 {
+		t, name = turn{duration: max(c.Prime, s.Prime), verify: !s.NoVerify}, "warm-up"
+	}
+	for i := range c.Scenario.Runs {
+		r := &c.Scenario.Runs[i]
+		c.say("%s: %s  %-12s %s", c.Scenario.Name, name, s.Name, r.Name)
+		if err := c.undisturbed(ctx, s, r, t); err != nil {
+			return err
+		}
+	}
+	if round == 0 && c.MaxWarmUp > 0 {
+		return c.warmUp(ctx, s)
+	}
+	return nil
+}
+
+// undisturbed measures r, repeats it if it was disturbed, and stores the result.
+func (c *comparison) undisturbed(ctx context.Context, s *System, r *scenario.Run, t turn) error {
 	for again := 0; ; again++ {
-		ended, err := c.measure(ctx, round, s, r)
+		ended, err := c.measure(ctx, s, r, t)
 		if err != nil {
 			return err
 		}
+		if t.round == 0 || ended[0].err != nil {
+			return c.keepAll(t.round, s, ended)
+		}
 		others, known := otherCores.in(ended[0].result)
-		disturbed := known && c.MaxOthers > 0 && others > c.MaxOthers && len(r.Beside) == 0 && round > 0 && ended[0].err == nil
-		if disturbed && again < maxAgain {
-			c.say("         disturbed: other processes used %.2f cores", others)
+		crowded := known && c.MaxOthers > 0 && others > c.MaxOthers && len(r.Beside) == 0
+		late := slices.ContainsFunc(decoded(ended[0].result).Warnings, func(w string) bool { return strings.HasPrefix(w, report.KbenchLate) })
+		switch {
+		case crowded && again < maxAgain:
+			c.say("         disturbed: other processes used %.2f cores; again", others)
 			continue
+		case late && again < maxAgain:
+			c.say("         %s; again", report.KbenchLate)
+			continue
+		case crowded:
+			c.warn(s, r.Name, fmt.Sprintf("disturbed: other processes used %.2f cores in round %d", others, t.round))
 		}
-		for i := range ended {
-			if err := c.keep(round, s, &ended[i]); err != nil {
-				return fmt.Errorf("run %s: %w", ended[i].run, err)
-			}
-		}
-		if disturbed {
-			c.warn(s, r.Name, fmt.Sprintf("disturbed: other processes used %.2f cores in round %d", others, round))
-		}
-		return nil
+		c.checkOverlap(s, ended)
+		return c.keepAll(t.round, s, ended)
 	}
 }
 
-// measure runs r and its concurrent runs. The first result is that of r.
-func (c *comparison) measure(ctx context.Context, round int, s *System, r *scenario.Run) ([]finished, error) {
+// measure runs r and its concurrent runs on a quiet system. The first result is that of r.
+func (c *comparison) measure(ctx context.Context, s *System, r *scenario.Run, t turn) ([]finished, error) {
 	if err := c.Settle(s); err != nil {
 		return nil, err
 	}
@@ -207,39 +237,13 @@ func (c *comparison) measure(ctx context.Context, round int, s *System, r *scena
 			return nil, fmt.Errorf("evict: %w", err)
 		}
 	}
-	duration, verify := c.counted(), false
-	if round == 0 {
-		duration, verify = max(c.Prime, s.Prime), !s.NoVerify
-		c.say("%s: warm-up  %-12s %s", c.Scenario.Name, s.Name, r.Name)
-	} else {
-		c.say("%s: round %d/%d  %-12s %s", c.Scenario.Name, round, c.Rounds, s.Name, r.Name)
-	}
-	running, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ended := make([]finished, 1+len(r.Beside)) // the run itself is the first
-	var wg sync.WaitGroup
-	for i, b := range r.Beside {
-		wg.Go(func() {
-			f := &ended[1+i]
-			f.run = b.Name
-			f.result, f.fault, f.err = c.Exec(running, c.program(s, b.Command, round, duration, false))
-			if f.err != nil {
-				cancel() // the main run has lost its concurrent run
-			}
-		})
-	}
-	f := &ended[0]
-	f.run = r.Name
-	f.result, f.fault, f.err = c.Exec(running, c.program(s, r.Command, round, duration, verify))
-	grace := time.AfterFunc(besideGrace, cancel)
-	wg.Wait()
-	grace.Stop()
-	if ctx.Err() != nil {
-		return nil, ctx.Err() // the output is truncated
+	ended, err := c.runTogether(ctx, s, r, t)
+	if err != nil {
+		return nil, err
 	}
 	if c.AwaitRemoval != nil && s.Dir != "" && slices.Contains(r.Command, "--temporary-topic") {
 		var topic string
-		if raw, ok := lookUp(f.result, "endpoint.topic"); ok && json.Unmarshal(raw, &topic) == nil {
+		if raw, ok := lookUp(ended[0].result, "endpoint.topic"); ok && json.Unmarshal(raw, &topic) == nil {
 			c.AwaitRemoval(s.Dir, topic)
 		}
 	}
@@ -252,6 +256,15 @@ type finished struct {
 	result json.RawMessage
 	fault  string
 	err    error
+}
+
+func (c *comparison) keepAll(round int, s *System, ended []finished) error {
+	for i := range ended {
+		if err := c.keep(round, s, &ended[i]); err != nil {
+			return fmt.Errorf("run %s: %w", ended[i].run, err)
+		}
+	}
+	return nil
 }
 
 // keep stores the result of a measured round, and the faults that a run reports in any round.
@@ -315,10 +328,10 @@ func (c *comparison) judge(s *System, run string, result json.RawMessage) error 
 }
 
 // program returns the command line for a command. The scenario's flags override the options.
-func (c *comparison) program(s *System, command scenario.Command, round int, duration time.Duration, verify bool) []string {
-	command = command.ForRound(round)
+func (c *comparison) program(s *System, command scenario.Command, t turn) []string {
+	command = command.ForRound(t.round)
 	if p, ok := s.Programs[command.Name()]; ok {
-		r := strings.NewReplacer("{warm-up}", c.WarmUp.String(), "{duration}", duration.String())
+		r := strings.NewReplacer("{warm-up}", c.WarmUp.String(), "{duration}", t.duration.String())
 		var words []string
 		for _, word := range p {
 			words = append(words, r.Replace(word))
@@ -326,11 +339,11 @@ func (c *comparison) program(s *System, command scenario.Command, round int, dur
 		return append(words, command[1:]...)
 	}
 	words := []string{c.KBench, command.Name(), "--driver", "raw", "--bootstrap-server", s.Address, "--topic", c.topic(s),
-		"--warm-up", c.WarmUp.String(), "--duration", duration.String()}
+		"--warm-up", c.WarmUp.String(), "--duration", t.duration.String()}
 	if s.PID > 0 {
 		words = append(words, "--broker-pid", strconv.Itoa(s.PID))
 	}
-	if verify && verifiable(command) {
+	if t.verify && verifiable(command) {
 		words = append(words, "--verify")
 	}
 	return append(append(words, command[1:]...), s.Args...)

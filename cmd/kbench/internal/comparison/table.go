@@ -97,7 +97,7 @@ func (s section) Rows() [][]string {
 	}
 	rows := [][]string{heading}
 	for _, l := range s.Lines {
-		if len(l.Verdicts) == 0 && !slices.ContainsFunc(l.Values, func(v Spread) bool { return v.Rounds > 0 }) {
+		if len(l.Verdicts) == 0 && !l.measured() {
 			continue
 		}
 		row := slices.Concat([]string{l.name()}, texts(l.Values), texts(l.Advantages))
@@ -142,7 +142,7 @@ func (o *Outcome) WriteTable(out io.Writer) error {
 	for _, row := range s.Rows() {
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
-	for _, line := range slices.Concat(s.File.About, texts(s.Facts), texts(o.Checks), []string{""}) {
+	for _, line := range slices.Concat(s.File.About, o.Workloads(), texts(s.Facts), texts(o.Checks), []string{""}) {
 		fmt.Fprintln(w, line)
 	}
 	return w.Flush()
@@ -215,7 +215,7 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 	for _, s := range sections {
 		fmt.Fprintf(&b, "\n## %s\n\n%s; %d rounds of %v.\n\n", markdown(s.Scenario), markdown(s.File.Title), s.Rounds, s.Duration)
 		writeMarkdownTable(&b, s.Rows())
-		writeMarkdownList(&b, append(texts(s.Facts), texts(s.Problems())...))
+		writeMarkdownList(&b, slices.Concat(s.Workloads(), texts(s.Facts), texts(s.Problems())))
 	}
 	_, err = io.WriteString(out, b.String())
 	return err

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"kserver/internal/machine"
 )
 
 // The values of Capacity.Limit.
@@ -15,6 +17,7 @@ const (
 	LimitCluster = "cluster"
 	LimitKbench  = "kbench"
 	LimitMaxRate = "max-rate"
+	LimitUnknown = "unknown" // kbench or the cluster
 )
 
 // Capacity is the outcome of a search for the highest sustained rate. The other fields of its Result are
@@ -27,8 +30,9 @@ type Capacity struct {
 	Producers        int           `json:"producers,omitzero"` // of each topic, at the end of the search
 	P99Bound         time.Duration `json:"p99_bound_ns"`
 	Limit            string        `json:"limit"`
-	Reason           string        `json:"reason"` // the limit and its evidence, in words
-	Steps            []*Step       `json:"steps"`  // in the order in which they ran
+	Reason           string        `json:"reason"`            // the limit and its evidence, in words
+	Confirm          string        `json:"confirm,omitempty"` // the command line that runs the result's rate again
+	Steps            []*Step       `json:"steps"`             // in the order in which they ran
 }
 
 // Step is one run of a search at a fixed rate.
@@ -44,22 +48,28 @@ type Step struct {
 	Achieved float64 `json:"achieved_records_per_second"` // by the producers or the consumers, whichever is less
 	// P50 and P99 are the higher of the latencies to the acknowledgement and to the consumers. They are
 	// absent if records were outstanding at the end.
-	P50         time.Duration `json:"p50_ns,omitzero"`
-	P99         time.Duration `json:"p99_ns,omitzero"`
-	Behind      bool          `json:"behind"` // the backlog of the producers or of the consumers grew
-	Sustained   bool          `json:"sustained"`
-	Throttled   bool          `json:"throttled"`
-	ClientCores float64       `json:"client_cores"`
-	BusyPercent float64       `json:"busy_percent"` // of the CPUs of kbench's machine
+	P50           time.Duration       `json:"p50_ns,omitzero"`
+	P99           time.Duration       `json:"p99_ns,omitzero"`
+	Behind        bool                `json:"behind"`                  // the backlog of the producers or of the consumers grew
+	OnlyConsumers bool                `json:"only_consumers,omitzero"` // it is behind, but the producers held the rate
+	Sustained     bool                `json:"sustained"`
+	Throttled     bool                `json:"throttled"`
+	ClientCores   float64             `json:"client_cores"`
+	BusyPercent   float64             `json:"busy_percent"` // of the CPUs of kbench's machine
+	Lateness      *Lateness           `json:"lateness,omitempty"`
+	CPUQuota      *machine.Throttling `json:"cpu_quota,omitempty"`
 }
 
 // Outcome says in a few words how the step went.
 func (s *Step) Outcome() string {
 	text := "sustained"
-	if s.Behind {
+	switch {
+	case s.Behind:
 		text = "backlog grows"
-	} else if !s.Sustained {
+	case !s.Sustained:
 		text = "p99 above the bound"
+	case !s.Long:
+		text = "held for a short step"
 	}
 	if s.Throttled {
 		text += ", throttled"
@@ -86,15 +96,11 @@ func (c *Capacity) Sentence() string {
 		Rate(c.BytesPerSecond), Count(c.RecordsPerSecond), c.Seconds, Duration(c.P99), c.P99Bound, c.Reason)
 }
 
-// Curve returns the last step at each rate, from the lowest rate up. It omits the tests of more
-// producers, and the failures with too few.
-func (c *Capacity) Curve() []*Step {
-	steps := slices.DeleteFunc(slices.Clone(c.Steps), func(s *Step) bool {
-		return s == nil || s.MoreProducers || !s.Sustained && s.Producers < c.Producers
-	})
-	slices.Reverse(steps)
+// ByRate returns all steps, from the lowest rate up.
+func (c *Capacity) ByRate() []*Step {
+	steps := slices.DeleteFunc(slices.Clone(c.Steps), func(s *Step) bool { return s == nil }) // a stored result may have anything
 	slices.SortStableFunc(steps, func(a, b *Step) int { return cmp.Compare(a.Rate, b.Rate) })
-	return slices.CompactFunc(steps, func(a, b *Step) bool { return a.Rate == b.Rate })
+	return steps
 }
 
 // bar draws a p99 on a logarithmic scale, from a thirtieth of the bound to thirty times the bound. A step without a
@@ -111,8 +117,15 @@ func (c *Capacity) bar(p99 time.Duration) string {
 
 func (t *rows) capacity(c *Capacity) {
 	t.add("\nrate\tp99, on a logarithmic scale; | is %v", c.P99Bound)
-	for _, s := range c.Curve() {
-		t.add("%9s\t%s %8s  %3.0f s  %s", Rate(s.BytesPerSecond), c.bar(s.P99), Latency(s.P99), s.Seconds, s.Outcome())
+	for _, s := range c.ByRate() {
+		outcome := s.Outcome()
+		if s.Long && s.Sustained && s.Rate == c.RecordsPerSecond {
+			outcome += "  <- the result"
+		}
+		t.add("%9s\t%s %8s  %3.0f s  %s", Rate(s.BytesPerSecond), c.bar(s.P99), Latency(s.P99), s.Seconds, outcome)
 	}
 	t.add("\n%s", c.Sentence())
+	if c.Confirm != "" {
+		*t = append(*t, []string{"To confirm it: " + c.Confirm}) // one cell, whatever it contains
+	}
 }

@@ -137,6 +137,12 @@ func (r *Result) add(other *Result) error {
 	// What belongs to one process or one machine has no sum.
 	r.Client = Cost{CPUSeconds: r.Client.CPUSeconds + other.Client.CPUSeconds, Cores: r.Client.Cores + other.Client.Cores}
 	r.Broker, r.OtherCores, r.Limits, r.OfLimits, r.Integrity, r.Backlog, r.StolenPercent, r.BusyPercent = nil, nil, nil, nil, nil, nil, 0, 0
+	r.WholeMachine, r.CPUQuota = nil, nil
+	if a, b := r.Lateness, other.Lateness; a != nil && b != nil { // the latest process stands for all
+		r.Lateness = &Lateness{max(a.P99, b.P99), max(a.Max, b.Max)}
+	} else {
+		r.Lateness = nil
+	}
 	r.Warnings = slices.DeleteFunc(append(r.Warnings, other.Warnings...), func(w string) bool { return strings.HasPrefix(w, fewSamples) })
 	r.WarnOfFewSamples()
 	return cmp.Or(errs...)

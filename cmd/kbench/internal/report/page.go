@@ -61,7 +61,7 @@ func NewCharts(suffix string) *Charts {
 		Latency:  chart.Chart{Title: "Latency by percentile" + suffix, YLabel: "ms", LogY: true},
 		Rate:     chart.Chart{Title: "Throughput" + suffix, XLabel: "seconds", YLabel: "MB/s"},
 		Worst:    chart.Chart{Title: "Highest latency" + suffix, XLabel: "seconds", YLabel: "ms", LogY: true},
-		Capacity: chart.Chart{Title: "Latency against rate" + suffix, XLabel: "MB/s", YLabel: "ms", LogX: true, LogY: true},
+		Capacity: chart.Chart{Title: "Latency against rate" + suffix, XLabel: "MB/s", YLabel: "p99, ms", LogX: true, LogY: true},
 	}
 	for _, p := range new(latency.Summary).Percentiles() {
 		c.Latency.XNames = append(c.Latency.XNames, p.Name)
@@ -107,33 +107,38 @@ func (c *Charts) AddSeries(name string, colour int, s *Series, measuredSeconds f
 	c.Rate.Series, c.Worst.Series = append(c.Rate.Series, rate), append(c.Worst.Series, worst)
 }
 
-// AddSteps adds a latency of the steps of a search, and extends the line of its bound.
-func (c *Charts) AddSteps(name string, colour int, search *Capacity, of func(*Step) time.Duration) {
+// AddSteps adds the p99 of every step of a search, with a kind of mark for each outcome, and extends the line of its bound. A step
+// without a p99 is drawn above all others. prefix begins the names in the legend.
+func (c *Charts) AddSteps(prefix string, colour int, search *Capacity) {
 	if c.Capacity.Series == nil {
 		c.Capacity.Series = []chart.Series{{Name: fmt.Sprint("bound of ", search.P99Bound), Line: true, Dashed: true}}
 	}
-	curve, bound := chart.Series{Name: name, Colour: colour, Line: true, Marks: true}, &c.Capacity.Series[0]
-	for _, s := range search.Curve() {
-		curve.Points = append(curve.Points, chart.Point{X: s.BytesPerSecond / 1e6, Y: millis(of(s))})
-		bound.Points = append(bound.Points, chart.Point{X: s.BytesPerSecond / 1e6, Y: millis(search.P99Bound)})
-	}
-	slices.SortFunc(bound.Points, func(a, b chart.Point) int { return int(1e6 * (a.X - b.X)) })
-	c.Capacity.Series = append(c.Capacity.Series, curve)
-}
-
-// AddOverloaded marks the steps whose backlog grew. A step without a p99 is drawn above all others.
-func (c *Charts) AddOverloaded(name string, colour int, search *Capacity) {
-	steps, highest := search.Curve(), search.P99Bound
+	steps, highest := search.ByRate(), search.P99Bound
 	for _, s := range steps {
 		highest = max(highest, s.P99)
 	}
-	marks := chart.Series{Name: name, Colour: colour, Marks: true, Crosses: true}
-	for _, s := range steps {
-		if s.Behind {
-			marks.Points = append(marks.Points, chart.Point{X: s.BytesPerSecond / 1e6, Y: millis(cmp.Or(s.P99, 2*highest))})
-		}
+	kind := func(name string, shape chart.Shape) chart.Series {
+		return chart.Series{Name: prefix + name, Colour: colour, Marks: true, Shape: shape}
 	}
-	c.Capacity.Series = append(c.Capacity.Series, marks)
+	sustained, short := kind("sustained", chart.Dot), kind("held for a short step", chart.Ring)
+	late, overloaded := kind("p99 above the bound", chart.Triangle), kind("overloaded", chart.Cross)
+	bound := &c.Capacity.Series[0]
+	for _, s := range steps {
+		series := &sustained
+		switch {
+		case s.Behind:
+			series = &overloaded
+		case !s.Sustained:
+			series = &late
+		case !s.Long:
+			series = &short
+		}
+		series.Points = append(series.Points, chart.Point{X: s.BytesPerSecond / 1e6, Y: millis(cmp.Or(s.P99, 2*highest))})
+		bound.Points = append(bound.Points, chart.Point{X: s.BytesPerSecond / 1e6, Y: millis(search.P99Bound)})
+	}
+	slices.SortFunc(bound.Points, func(a, b chart.Point) int { return cmp.Compare(a.X, b.X) })
+	c.Capacity.Series = append(c.Capacity.Series, sustained, short, late, overloaded)
+	c.Capacity.Wide = true
 }
 
 // WritePage writes the result to a file, as one self-contained HTML page.
@@ -149,12 +154,9 @@ func (r *Result) WritePage(file string) error {
 		charts.AddSeries("consumed", 2, r.Consume.Series, r.MeasuredSeconds)
 	}
 	if c := r.Capacity; c != nil {
-		charts.AddSteps("p99", 1, c, func(s *Step) time.Duration { return s.P99 })
-		charts.AddSteps("p50", 0, c, func(s *Step) time.Duration { return s.P50 })
-		charts.AddOverloaded("overloaded", 1, c)
+		charts.AddSteps("", 0, c)
 		charts.Capacity.Series = append(charts.Capacity.Series,
-			chart.Series{Name: "the result", Colour: 2, Marks: true, Points: []chart.Point{{X: c.BytesPerSecond / 1e6, Y: millis(c.P99)}}})
-		charts.Capacity.Wide = true
+			chart.Series{Name: "the result", Colour: 1, Marks: true, Points: []chart.Point{{X: c.BytesPerSecond / 1e6, Y: millis(c.P99)}}})
 	}
 	lead, err := Draw(&charts.Capacity)
 	if err != nil {

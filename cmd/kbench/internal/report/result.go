@@ -21,6 +21,7 @@ import (
 	"kserver/cmd/kbench/integrity"
 	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/limits"
+	"kserver/internal/machine"
 	"kserver/internal/version"
 )
 
@@ -48,9 +49,11 @@ type Result struct {
 	Machine  Machine           `json:"machine"`
 	Endpoint Endpoint          `json:"endpoint"`
 	Producer *Producer         `json:"producer,omitempty"`
+	Workload string            `json:"workload,omitempty"` // in words
 
-	WarmUpSeconds   float64 `json:"warm_up_seconds"`
-	MeasuredSeconds float64 `json:"measured_seconds"`
+	WarmUpSeconds   float64   `json:"warm_up_seconds"`
+	MeasuredFrom    time.Time `json:"measured_from,omitzero"`
+	MeasuredSeconds float64   `json:"measured_seconds"`
 
 	Produce  *Flow            `json:"produce,omitempty"`
 	Consume  *Flow            `json:"consume,omitempty"`
@@ -65,6 +68,11 @@ type Result struct {
 
 	Broker *Cost `json:"broker,omitempty"`
 	Client Cost  `json:"client"`
+	// WholeMachine is the CPU time of everything except this process, if the broker runs on its machine. Unlike Broker, it includes
+	// the kernel's threads that write the broker's data to the disk.
+	WholeMachine *Cost               `json:"whole_machine,omitempty"`
+	Lateness     *Lateness           `json:"lateness,omitempty"`
+	CPUQuota     *machine.Throttling `json:"cpu_quota,omitempty"` // of this process, if it has one
 	// OtherCores is the CPU usage of everything except broker and client, in cores. It includes
 	// kernel threads.
 	OtherCores *float64 `json:"other_cores,omitempty"`
@@ -168,20 +176,29 @@ type Series struct {
 // Cost is what a process used during the measured window. Result.CostBase says which bytes and
 // records divide it.
 type Cost struct {
-	PID            int     `json:"pid,omitempty"`
-	CPUSeconds     float64 `json:"cpu_seconds"`
-	UserSeconds    float64 `json:"user_seconds,omitempty"`
-	SystemSeconds  float64 `json:"system_seconds,omitempty"`
-	Cores          float64 `json:"cores"` // CPU seconds per second
-	CPUPerGB       float64 `json:"cpu_seconds_per_gb,omitempty"`
-	CPUPerMillion  float64 `json:"cpu_seconds_per_million_records,omitempty"`
-	RSSBytes       int64   `json:"rss_bytes,omitempty"`      // mean of the samples
-	MaxRSSBytes    int64   `json:"max_rss_bytes,omitempty"`  // highest sample
-	PeakRSSBytes   int64   `json:"peak_rss_bytes,omitempty"` // the kernel's high-water mark since the process started
-	Threads        int     `json:"threads,omitempty"`
-	WrittenBytes   int64   `json:"written_bytes,omitempty"` // by the disks that hold the broker's files, for all processes
-	ReadBytes      int64   `json:"read_bytes,omitempty"`
-	WriteAmplified float64 `json:"written_per_byte,omitempty"` // WrittenBytes per payload byte
+	PID             int     `json:"pid,omitempty"`
+	CPUSeconds      float64 `json:"cpu_seconds"`
+	UserSeconds     float64 `json:"user_seconds,omitempty"`
+	SystemSeconds   float64 `json:"system_seconds,omitempty"`
+	CompilerSeconds float64 `json:"compiler_seconds,omitempty"` // the part of CPUSeconds in a JVM's compiler threads
+	Cores           float64 `json:"cores"`                      // CPU seconds per second
+	CPUPerGB        float64 `json:"cpu_seconds_per_gb,omitempty"`
+	CPUPerMillion   float64 `json:"cpu_seconds_per_million_records,omitempty"`
+	RSSBytes        int64   `json:"rss_bytes,omitempty"`      // mean of the samples
+	MaxRSSBytes     int64   `json:"max_rss_bytes,omitempty"`  // highest sample
+	PeakRSSBytes    int64   `json:"peak_rss_bytes,omitempty"` // the kernel's high-water mark since the process started
+	Threads         int     `json:"threads,omitempty"`
+	WrittenBytes    int64   `json:"written_bytes,omitempty"` // by the disks that hold the broker's files, for all processes
+	ReadBytes       int64   `json:"read_bytes,omitempty"`
+	WriteAmplified  float64 `json:"written_per_byte,omitempty"` // WrittenBytes per payload byte
+}
+
+// CompilerShare returns the share of the CPU time that went to a JVM's compiler. c may be nil.
+func (c *Cost) CompilerShare() float64 {
+	if c == nil || c.CPUSeconds == 0 {
+		return 0
+	}
+	return min(1, c.CompilerSeconds/c.CPUSeconds)
 }
 
 // CostBase returns what the costs are divided by, and its name. If a run produces, each record counts
@@ -202,7 +219,7 @@ func (r *Result) CostBase() (name string, bytes, records int64) {
 // releases divided by the sum of what was produced and consumed.
 func (r *Result) DivideCosts() {
 	_, bytes, records := r.CostBase()
-	for _, c := range []*Cost{r.Broker, &r.Client} {
+	for _, c := range []*Cost{r.Broker, r.WholeMachine, &r.Client} {
 		if c != nil && bytes > 0 && records > 0 {
 			c.CPUPerGB = c.CPUSeconds / (float64(bytes) / GB)
 			c.CPUPerMillion = c.CPUSeconds / (float64(records) / 1e6)

@@ -181,6 +181,11 @@ func (r *Result) setting() (t rows) {
 		topic += ", " + e.Replication()
 	}
 	t.add("topic\t%s", topic)
+	if r.Workload != "" && len(r.Runs) > 1 {
+		t.add("workload\tin the first process, %s", r.Workload)
+	} else if r.Workload != "" {
+		t.add("workload\t%s", r.Workload)
+	}
 	if r.Producer != nil {
 		t.add("producers\t%v", r.Producer)
 		t.add("acknowledged\t%s", r.Acknowledged())
@@ -286,8 +291,15 @@ func (r *Result) vagueNote() string {
 func (r *Result) costs() (t rows) {
 	base, _, _ := r.CostBase()
 	t.cost("broker", base, r.Broker)
+	if r.WholeMachine != nil {
+		t.cost("machine", base, r.WholeMachine)
+		t.add("\tall but the client; that includes the kernel's writeback for the broker")
+	}
 	if r.Client.CPUSeconds > 0 {
 		t.cost("client", base, &r.Client)
+	}
+	if r.Lateness != nil {
+		t.add("client lateness\t%v", r.Lateness)
 	}
 	if r.OtherCores != nil {
 		t.add("others\t%.2f cores, used by neither broker nor client", *r.OtherCores)
@@ -311,6 +323,9 @@ func (t *rows) cost(name, base string, c *Cost) {
 		perGB = fmt.Sprintf(", %.2f CPU s/GB %s, %.2f CPU µs/record %s", c.CPUPerGB, base, c.CPUPerMillion, base)
 	}
 	t.add("%s CPU\t%.2f cores%s", name, c.Cores, perGB)
+	if c.CompilerSeconds > 0 {
+		t.add("\t%.0f %% of that in the JVM's compiler", 100*c.CompilerShare())
+	}
 	if c.RSSBytes > 0 {
 		t.add("%s memory\tRSS %s mean, %s max; %d threads",
 			name, humanize.IBytes(uint64(c.RSSBytes)), humanize.IBytes(uint64(c.MaxRSSBytes)), c.Threads)

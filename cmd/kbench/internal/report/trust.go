@@ -50,6 +50,7 @@ func (r *Result) WithholdFigures(failure error) {
 		r.Transactions.PerSecond = 0
 	}
 	r.Rebalances, r.Compaction, r.Backlog, r.Broker, r.Client, r.OtherCores, r.OfLimits = nil, nil, nil, nil, Cost{}, nil, nil
+	r.WholeMachine, r.Lateness = nil, nil
 }
 
 func (r *Result) flows() (flows []*Flow) {

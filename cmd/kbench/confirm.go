@@ -1,0 +1,65 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"kserver/client/command"
+	"kserver/cmd/kbench/internal/report"
+)
+
+// confirmation returns the command line that runs the workload of a search once more, at the rate of the step that is its result.
+// given holds the flags of the search, as givenFlags has read them.
+func (o *capacityOptions) confirmation(given map[string]string, best *report.Step, partitions int) string {
+	single := newE2ECommand()
+	if o.consume.consumers == 0 {
+		single = newProduceCommand()
+	}
+	// These have other defaults in the single run, or the search has chosen them.
+	given["rate"] = strconv.FormatFloat(math.Floor(best.Rate*100)/100, 'f', -1, 64)
+	given["producers"], given["consumers"] = strconv.Itoa(best.Producers), strconv.Itoa(min(o.consume.consumers, partitions))
+	given["duration"] = o.common.duration.String()
+	if o.common.partitions > 0 {
+		given["partitions"] = strconv.Itoa(partitions)
+	}
+	if o.common.temporary {
+		given["temporary-topic"] = "true"
+	}
+	if o.produce.records == 0 {
+		given["batch-size"] = o.produce.batchSize.String()
+	}
+	if !o.common.raw() {
+		given["linger"] = o.produce.linger.String()
+	}
+	words := []string{"kbench", single.Name()}
+	single.Flags().VisitAll(func(flag *pflag.Flag) {
+		switch value, set := given[flag.Name]; {
+		case !set || slices.Contains([]string{"json", "report"}, flag.Name): // it must not overwrite the result of the search
+		case flag.NoOptDefVal == "":
+			words = append(words, "--"+flag.Name, command.Quote(value))
+		case value == flag.NoOptDefVal:
+			words = append(words, "--"+flag.Name)
+		default:
+			words = append(words, fmt.Sprintf("--%s=%s", flag.Name, command.Quote(value)))
+		}
+	})
+	return strings.Join(words, " ")
+}
+
+// givenFlags returns the flags that are set, with values that a command line can take.
+func givenFlags(f *pflag.FlagSet) map[string]string {
+	given := map[string]string{}
+	f.Visit(func(flag *pflag.Flag) {
+		value := flag.Value.String()
+		if kind := flag.Value.Type(); strings.HasSuffix(kind, "Slice") || kind == "stringToString" {
+			value = value[1 : len(value)-1] // pflag puts these in brackets
+		}
+		given[flag.Name] = value
+	})
+	return given
+}

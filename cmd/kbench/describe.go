@@ -1,0 +1,82 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"kserver/cmd/kbench/internal/load"
+)
+
+// describe says what the producers send, so that a result shows how its flags were understood.
+func (o *produceOptions) describe(po *load.ProduceOptions) string {
+	size := humanize.Comma(int64(po.RecordSize))
+	values := "values of " + size + " bytes"
+	switch {
+	case o.events:
+		values = "JSON events of about " + size + " bytes"
+	case o.payloadFile != "":
+		values = "lines of about " + size + " bytes"
+	case o.random < 1:
+		values += fmt.Sprintf(" (%.0f %% random)", 100*o.random)
+	}
+	rate := "as fast as possible"
+	if po.Rate > 0 {
+		bytes := uint64(po.Rate * float64(po.RecordSize))
+		rate = fmt.Sprintf("%s (%s) a second in all", humanize.Commaf(math.Round(po.Rate*100)/100), humanize.BytesN(bytes, 3))
+	}
+	parts := []string{fmt.Sprintf("%d producer(s) per topic send %s, %s", po.Producers, values, rate)}
+	if po.Keys > 0 {
+		parts = append(parts, fmt.Sprintf("%s keys (%s)", humanize.Comma(int64(po.Keys)), po.KeyDistribution))
+	}
+	if po.InFlight > 0 {
+		parts = append(parts, fmt.Sprintf("at most %d in flight", po.InFlight))
+	}
+	if po.TransactionRecords > 0 {
+		parts = append(parts, fmt.Sprintf("in transactions of %d records", po.TransactionRecords))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// describeConsumers says who reads a topic.
+func describeConsumers(co *load.ConsumeOptions, groups int) string {
+	text := fmt.Sprintf("%d consumer(s) read the topic", co.Consumers)
+	switch {
+	case groups > 0:
+		text = fmt.Sprintf("%d group(s) of %s", groups, text)
+	case co.FanOut:
+		text += ", each whole"
+	}
+	if co.MinBytes > 1 {
+		text += fmt.Sprintf(", waiting up to %d ms for %s", co.MaxWaitMs, humanize.IBytes(uint64(co.MinBytes)))
+	}
+	return text
+}
+
+// ignore warns of those of the named flags that are set, and have no effect.
+func (o *commonOptions) ignore(why string, names ...string) {
+	for _, name := range names {
+		if o.flags.Changed(name) {
+			o.warnings = append(o.warnings, fmt.Sprintf("--%s not applied: %s", name, why))
+		}
+	}
+}
+
+// warnOfIgnoredFlags names the flags that the driver, or another flag, makes pointless.
+func (o *produceOptions) warnOfIgnoredFlags(common *commonOptions, po *load.ProduceOptions) {
+	if !common.raw() {
+		if po.Idempotent {
+			common.ignore("an idempotent producer of the real driver sets its own limit", "pipeline")
+		}
+		return
+	}
+	common.ignore("the raw driver sends whole batches at once; use --driver real", "linger", "buffered", "round-robin")
+	if po.BatchRecords > 0 {
+		common.ignore("--batch-records overrides it", "batch-size")
+	}
+	if po.InFlight > 0 {
+		common.ignore("with the raw driver, --in-flight overrides it", "pipeline")
+	}
+}

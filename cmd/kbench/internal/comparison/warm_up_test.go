@@ -1,0 +1,123 @@
+package comparison
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"kserver/cmd/kbench/scenario"
+)
+
+// modelled compares a steady system with one whose result is a function of the seconds for which it has been under load. It returns
+// the verdict on the first line, and the second system's load in all.
+func modelled(t *testing.T, file string, theirs func(program []string, loaded float64) string) (_ Advantage, loaded float64) {
+	t.Helper()
+	var log []string
+	now := time.Unix(0, 0)
+	o := options(t, &log, func(_ context.Context, program []string) (json.RawMessage, string, error) {
+		if slices.Contains(program, "h:1") {
+			return json.RawMessage(p50(10)), "", nil
+		}
+		if slices.Contains(program, "--beside") {
+			return json.RawMessage(theirs(program, 0)), "", nil
+		}
+		const each = 5
+		now, loaded = now.Add(each*time.Second), loaded+each
+		return json.RawMessage(theirs(program, loaded)), "", nil
+	})
+	var err error
+	if o.Scenario, err = scenario.Parse("model", "title model\n"+file); err != nil {
+		t.Fatal(err)
+	}
+	o.Rounds, o.MaxWarmUp, o.Now = 5, 3*time.Minute, func() time.Time { return now }
+	out, err := Compare(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, err := out.Lines()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lines[0].Advantages[0], loaded
+}
+
+const oneRun = "run load produce\nshow produce.p50\n"
+
+func p50(ms float64) string {
+	return fmt.Sprintf(`{"produce":{"latency":{"count":9,"p50_ns":%.0f}}}`, ms*1e6)
+}
+
+// A system whose p50 falls from 432 to 49 ms is measured when it has arrived there, also with noise.
+func TestMeasuresWhenSettled(t *testing.T) {
+	for seed := range uint64(200) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		a, _ := modelled(t, oneRun, func(_ []string, loaded float64) string {
+			return p50((49 + 383*math.Exp(-loaded/15)) * (1 + 0.1*rng.Float64()))
+		})
+		if a.Void != "" || a.Factor < 4.9 || a.Factor > 5.6 {
+			t.Fatalf("seed %d: %v", seed, a)
+		}
+	}
+}
+
+func TestASteadySystemWarmsUpBriefly(t *testing.T) {
+	a, loaded := modelled(t, oneRun, func([]string, float64) string { return p50(20) })
+	if want := 5.0 * (1 + minPasses + 5); a.Void != "" || loaded != want {
+		t.Errorf("%v after %v s of load, want %v s", a, loaded, want)
+	}
+}
+
+func TestNoVerdictUnlessSettled(t *testing.T) {
+	for name, theirs := range map[string]func(loaded float64) string{
+		"always improves": func(loaded float64) string { return p50(1e4 / loaded) },
+		"improves after a plateau": func(loaded float64) string {
+			if loaded > 35 {
+				return p50(50)
+			}
+			return p50(100)
+		},
+		"still compiles": func(float64) string { return `{"broker":{"cpu_seconds":1,"compiler_seconds":0.4},` + p50(20)[1:] },
+	} {
+		a, loaded := modelled(t, oneRun, func(_ []string, loaded float64) string { return theirs(loaded) })
+		if a.String() != "no verdict: not settled on theirs" || loaded > 220 {
+			t.Errorf("%s: %v after %v s of load", name, a, loaded)
+		}
+	}
+}
+
+func TestNoVerdictWithoutOverlap(t *testing.T) {
+	for lead, want := range map[int]string{0: "", 2: "", 3: "no overlap on theirs", 9: "no overlap on theirs", -4: "no overlap on theirs"} {
+		a, _ := modelled(t, "run load produce\nbeside other produce --beside\nshow produce.p50@load\n", func(program []string, _ float64) string {
+			from := time.Unix(100, 0)
+			if slices.Contains(program, "--beside") {
+				from = from.Add(time.Duration(lead) * time.Second)
+			}
+			return fmt.Sprintf(`{"measured_from":%q,"measured_seconds":5,`, from.Format(time.RFC3339)) + p50(20)[1:]
+		})
+		if a.Void != want {
+			t.Errorf("the concurrent run begins after %d s: %v", lead, a)
+		}
+	}
+}
+
+// A run in which kbench was late is repeated. If it stays late, its latencies get no verdict.
+func TestLateRuns(t *testing.T) {
+	for lateRuns, want := range map[int]string{maxAgain: "", maxAgain + 1: "kbench was late on theirs"} {
+		a, _ := modelled(t, "run load produce -t r{round}\nshow produce.p50\n", func(program []string, _ float64) string {
+			if lateRuns == 0 || !strings.Contains(strings.Join(program, " "), "-t r3") {
+				return p50(20)
+			}
+			lateRuns--
+			return `{"warnings":["kbench was late: by 2s"],` + p50(20)[1:]
+		})
+		if a.Void != want {
+			t.Errorf("%v, want %q", a, want)
+		}
+	}
+}

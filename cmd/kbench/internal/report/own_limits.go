@@ -1,0 +1,59 @@
+package report
+
+import (
+	"fmt"
+	"time"
+
+	"kserver/internal/machine"
+)
+
+// The kinds of the warnings that say that a run has measured kbench rather than the cluster.
+const (
+	LimitedByKbench = "limited by kbench"
+	KbenchLate      = "kbench was late"
+)
+
+const (
+	// starvedShare is the share of throttled periods from which a CPU quota limits kbench, whatever the latencies are.
+	starvedShare = 0.5
+	// noticeable is the p99 of the lateness below which a single run does not warn, and longPause the lateness from which it always does.
+	noticeable = 5 * time.Millisecond
+	longPause  = 500 * time.Millisecond
+)
+
+// Lateness says how late kbench has woken up for a fixed schedule that does not depend on the cluster. All latencies include it.
+type Lateness struct {
+	P99 time.Duration `json:"p99_ns"`
+	Max time.Duration `json:"max_ns"`
+}
+
+func (l *Lateness) String() string {
+	return fmt.Sprintf("%s at p99, and %s at most", Duration(l.P99), Duration(l.Max))
+}
+
+// Explains reports whether the lateness accounts for half of a p99 latency. l may be nil.
+func (l *Lateness) Explains(p99 time.Duration) bool { return l != nil && 2*l.P99 >= p99 }
+
+// Starved reports whether kbench spent much of its time waiting for its CPU quota, which may be nil.
+func Starved(quota *machine.Throttling) bool { return quota != nil && quota.Share() >= starvedShare }
+
+// WarnOfOwnLimits adds a warning if kbench has not run when it had to.
+func (r *Result) WarnOfOwnLimits() {
+	if Starved(r.CPUQuota) {
+		r.Warn("%s: %v", LimitedByKbench, r.CPUQuota)
+		return
+	}
+	if r.Lateness == nil {
+		return
+	}
+	latencies := r.Latencies()
+	falsified := len(latencies) > 0 && r.Lateness.P99 >= noticeable && r.Lateness.Explains(latencies[0].P99)
+	if !falsified && r.Lateness.Max < longPause {
+		return
+	}
+	cause := "it was paused, or had to wait for a CPU"
+	if r.CPUQuota != nil && r.CPUQuota.Throttled > 0 {
+		cause = r.CPUQuota.String()
+	}
+	r.Warn("%s: by %v, which the latencies include; %s", KbenchLate, r.Lateness, cause)
+}
