@@ -110,6 +110,16 @@ func (u Usage) Unchecked() (clauses []string) {
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		clauses = append(clauses, fmt.Sprintf("slowness on broker %s: %s", strings.Join(byReason[reason], ", "), reason))
 	}
+	var unknownCPU []string
+	for _, b := range u.Brokers {
+		if b.CPU == nil {
+			unknownCPU = append(unknownCPU, fmt.Sprint(b.Broker))
+		}
+	}
+	if len(unknownCPU) > 0 {
+		clauses = append(clauses, fmt.Sprintf("a lack of CPU on broker %s, which would look like a slow disk: "+
+			"its release or its kernel does not report that", strings.Join(unknownCPU, ", ")))
+	}
 	return clauses
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -46,5 +47,14 @@ func TestUsageNotReported(t *testing.T) {
 	other := connect(t, address, append(PrivateAPIs(), kgo.SoftwareNameAndVersion("other", "1"))...)
 	if _, err := DescribeUsage(t.Context(), other, []int32{1}, operations.DescribeUsage{}); !errors.Is(err, ErrUnsupported) {
 		t.Errorf("without the API: %v", err)
+	}
+}
+
+// A broker of an earlier release reports its load, but not its CPU.
+func TestUnknownCPUIsUnchecked(t *testing.T) {
+	var u Usage
+	u.Brokers = []operations.BrokerLoad{{Broker: 1, CPU: new(operations.CPUShortage)}, {Broker: 2}}
+	if got := u.Unchecked(); len(got) != 1 || !strings.Contains(got[0], "a lack of CPU on broker 2,") {
+		t.Errorf("%q", got)
 	}
 }

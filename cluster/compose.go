@@ -27,7 +27,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		Broker: n.cfg.Broker, Live: n.live, InitialUsers: initialUsers,
 		Endpoints: n.advertised(), ControllerHost: n.env.Controller.Host, ControllerPort: n.env.Controller.Port,
 		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Usage: n.usage, Store: n.storeReport, Fail: n.fail,
-		Replicas: func() control.Replicas { return n.replicas }, Logins: n.healthReport,
+		Replicas: func() control.Replicas { return n.replicas }, Logins: n.healthReport, ShortOfCPU: n.env.ShortOfCPU,
 		MaxPending: n.env.Limits.ControllerQueue, FirstLeaderEpoch: n.env.Limits.FirstLeaderEpoch,
 		Clock: n.env.Clock, Majority: &n.majority, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})

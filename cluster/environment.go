@@ -39,6 +39,8 @@ type Environment struct {
 	CheckSecurity func(map[string]configs.Security) error
 	// ListenerFull reports whether new connections wait for a connection limit. It may be nil.
 	ListenerFull func() bool
+	// ShortOfCPU reports whether a lack of CPU delays clients. It may be nil.
+	ShortOfCPU func() bool
 	// ReportSecurity adds the state of this node's credentials and certificates to a report. It may be nil.
 	ReportSecurity func(*metadata.MetadataImage, *operations.Logins)
 	// CloseRemoved closes the connections of removed users. It may be nil.

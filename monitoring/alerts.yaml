@@ -89,7 +89,8 @@ groups:
           summary: "Broker {{ $labels.instance }} is far slower than the other brokers"
           description: >-
             It has given up leadership and left the ISRs that have enough other members, so those partitions have one in-sync
-            replica less. kserver cluster health says whether its disk or its link is slow. It returns by itself once it keeps up.
+            replica less. kserver cluster health says whether its disk, its link or its CPU is the cause. It returns by itself once it
+            keeps up.
 
       - alert: KserverJournalFailed
         expr: kserver_log_journal_failed == 1
@@ -317,8 +318,19 @@ groups:
           description: >-
             New connections of listener {{ $labels.listener }} fail. Renew the certificate, and replace its file; that needs no restart.
 
+      # A CPU limit often holds a broker up in bursts, so a quarter of the time is enough.
+      - alert: KserverShortOfCPU
+        expr: avg_over_time(kserver_broker_saturated{resource="cpu"}[5m]) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} is short of CPU"
+          description: >-
+            Clients wait, and its disks and threads look slow too. kserver cluster health says whether a CPU limit or busy cores are
+            the cause. Raise or remove the limit, add cores, or look for small batches with kserver top --batches.
+
       - alert: KserverSaturated
-        expr: kserver_broker_saturated == 1
+        expr: kserver_broker_saturated{resource!="cpu"} == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -327,10 +339,12 @@ groups:
             disk: syncs are slow and run back to back. request_memory: raise queued.max.request.bytes.
             workers: raise num.io.threads. event_loops: raise num.network.threads, or add brokers.
 
-      # SSDs and disks with a battery-backed cache sync within a few ms, spinning disks within 30 ms.
+      # SSDs and disks with a battery-backed cache sync within a few ms, spinning disks within 30 ms. A lack of CPU lengthens syncs
+      # too, and raises KserverShortOfCPU instead.
       - alert: KserverSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, dir, le) (rate(kserver_log_commit_duration_seconds_bucket[5m]))) > 0.2
+          unless on (job, instance) avg_over_time(kserver_broker_saturated{resource="cpu"}[5m]) > 0.25
         for: 15m
         labels: {severity: warning}
         annotations:

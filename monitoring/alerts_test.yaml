@@ -101,6 +101,7 @@ tests:
       - {series: 'kserver_group_lag_records{job="kserver", instance="a", group="hung", topic="t"}', values: '20000x480'}
       - {series: 'kserver_request_fetches_expired_total{job="kserver", instance="a"}', values: '0x450 1x29'}
       - {series: 'kserver_broker_saturated{job="kserver", instance="a", resource="disk"}', values: '1x480'}
+      - {series: 'kserver_broker_saturated{job="kserver", instance="b", resource="cpu"}', values: '1x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.131072"}', values: '0+90x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.524288"}', values: '0+100x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="+Inf"}', values: '0+100x480'}
@@ -181,6 +182,7 @@ tests:
           - {labels: '{alertname="KserverSaturated"}', value: 1}
           - {labels: '{alertname="KserverSchemasUnreadable"}', value: 1}
           - {labels: '{alertname="KserverJournalFailed"}', value: 1}
+          - {labels: '{alertname="KserverShortOfCPU"}', value: 1}
           - {labels: '{alertname="KserverSingleReplicas"}', value: 1}
           - {labels: '{alertname="KserverSlowBroker"}', value: 1}
           - {labels: '{alertname="KserverSlowDisk"}', value: 1}
@@ -237,6 +239,22 @@ tests:
           - {labels: '{alertname="KserverGroupStopped", group="stuck"}', value: 1}
           - {labels: '{alertname="KserverGroupsRefused"}', value: 1}
           - {labels: '{alertname="KserverRecordsExpiredUnread", group="stopped"}', value: 1}
+
+  - name: a lack of CPU overrules a slow disk, unless it is rare
+    interval: 1m
+    input_series:
+      - {series: 'kserver_broker_saturated{job="kserver", instance="starved", resource="cpu"}', values: '1x30'}
+      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="starved", dir="/d", le="0.524288"}', values: '0+100x30'}
+      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="starved", dir="/d", le="+Inf"}', values: '0+100x30'}
+      - {series: 'kserver_broker_saturated{job="kserver", instance="slow", resource="cpu"}', values: '0x10 1 0x10 1 0x10'}
+      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="slow", dir="/d", le="0.524288"}', values: '0+100x30'}
+      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="slow", dir="/d", le="+Inf"}', values: '0+100x30'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="KserverShortOfCPU", instance="starved"}', value: 1}
+          - {labels: '{alertname="KserverSlowDisk", instance="slow"}', value: 1}
 
   - name: expiry and limits
     interval: 1m

@@ -80,6 +80,8 @@ const (
 	TagTime = 10_037
 	// TagDirStalled is in a directory of a DescribeLogDirs response, and is empty: its disk hangs, or did so recently.
 	TagDirStalled = 10_038
+	// TagShortOfCPU is in a BrokerHeartbeat request, and is empty: see metadata.BrokerReport.ShortOfCPU.
+	TagShortOfCPU = 10_039
 	// TagAbsence, in the stored value of a copied offset, is an int64: for how many milliseconds the link's source has lacked it.
 	TagAbsence = 10_095
 )

@@ -25,7 +25,7 @@ func newHealthCommand(c *connection) *cobra.Command {
 directory is offline, full or stalled, no disk or link is far slower than the others, and all replicas are in
 sync and undamaged. The exit code is 0 if it is healthy, and 1 if not. With an object store, the command also shows
 the topics that are not backed up, and the age of the oldest change that each kind of backup lacks. Throttled
-clients, a somewhat slow broker and uneven load are warnings, which do not change the exit code.
+clients, a lack of CPU, a somewhat slow broker and uneven load are warnings, which do not change the exit code.
 
 With --node, check whether that node may be stopped now. It may not if a partition would go offline or below
 min.insync.replicas, or if the quorum would lose its majority. An outage that waiting cannot avoid, such as

@@ -23,7 +23,8 @@ the consumers that send no client.rack.
 --by broker, alone, shows the record bytes of each broker over the last 30 seconds, and splits the mean
 time of a produce request: QUEUE (waiting for the broker), LOCAL (the leader's append and sync), REMOTE
 (waiting for followers after that) and THROTTLE. SYNC is the time of a disk sync, and FOLLOWERS the
-time that each follower takes to confirm this broker's records.
+time that each follower takes to confirm this broker's records. SHORT-OF-CPU is for how long a CPU limit
+or busy cores held the broker up, which lengthens all the other times.
 
 --by partition shows the record bytes of each broker's 1000 busiest partitions over 5 seconds.
 
@@ -78,7 +79,7 @@ func newTopCommand(environ []string) *cobra.Command {
 		}
 		switch view {
 		case operations.ViewBrokers:
-			const header = "BROKER IN/S OUT/S QUEUE LOCAL REMOTE THROTTLE SYNC FOLLOWERS"
+			const header = "BROKER IN/S OUT/S QUEUE LOCAL REMOTE THROTTLE SYNC FOLLOWERS SHORT-OF-CPU"
 			return showTop(s.out, u, u.TopBrokers(*order), *limit, header, brokerCells)
 		case operations.ViewPartitions:
 			return showTop(s.out, u, u.TopPartitions(*order), *limit, "TOPIC PARTITION BROKER IN/S OUT/S", partitionCells)
@@ -152,7 +153,11 @@ func brokerCells(b operations.BrokerLoad) []string {
 	for _, id := range slices.Sorted(maps.Keys(b.Followers)) {
 		followers = append(followers, fmt.Sprintf("%d=%s", id, ms(b.Followers[id].Ms)))
 	}
-	return slices.Concat([]string{fmt.Sprint(b.Broker)}, traffic, produce, []string{sync, strings.Join(followers, " ")})
+	cpu := "unknown"
+	if b.CPU != nil {
+		cpu = fmt.Sprintf("%.0fs", b.CPU.Seconds)
+	}
+	return slices.Concat([]string{fmt.Sprint(b.Broker)}, traffic, produce, []string{sync, strings.Join(followers, " "), cpu})
 }
 
 func partitionCells(p operations.PartitionLoad) []string {

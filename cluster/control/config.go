@@ -51,6 +51,8 @@ type Config struct {
 	Store func() *metadata.StoreReport
 	// Logins reports on authentication at this node. It must not block.
 	Logins func() operations.Logins
+	// ShortOfCPU reports whether a lack of CPU delays this node. It must not block. Optional.
+	ShortOfCPU func() bool
 	// Fail reports an error after which the node must stop.
 	Fail func(error)
 

@@ -25,6 +25,8 @@ type BrokerReport struct {
 	// Timings is nil if the broker does not measure it. Slow repeats the last response of a controller.
 	Timings *Timings
 	Slow    SlowSet
+	// ShortOfCPU is true while a lack of CPU delays the broker, which lengthens its Timings.
+	ShortOfCPU bool
 	// OutOfSpace lists in-sync followers that could not append their leader's records because their disk is full.
 	OutOfSpace []LogEnd
 	// LogEnds answers the questions in the response to an earlier heartbeat (protocol.TagLogEnds).
@@ -63,6 +65,9 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	if r.TimeMs != 0 {
 		EncodeTime(tags, r.TimeMs)
 	}
+	if r.ShortOfCPU {
+		tags.Set(protocol.TagShortOfCPU, nil)
+	}
 	r.Timings.encode(tags)
 	r.Store.encode(tags)
 	r.Slow.Encode(tags)
@@ -89,6 +94,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	}
 	r.TimeMs, _ = DecodeTime(tags)
 	r.Usage, _ = protocol.Tag(tags, protocol.TagUsage)
+	_, r.ShortOfCPU = protocol.Tag(tags, protocol.TagShortOfCPU)
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
 	r.Drained, r.Contacts = decodeList[int64](tags, protocol.TagHandovers), decodeList[Contact](tags, protocol.TagContacts)
 	r.AcksOne, r.Undrained = decodeList[int32](tags, protocol.TagAcksOne), decodeList[PartitionID](tags, protocol.TagUndrained)

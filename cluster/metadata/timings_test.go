@@ -12,7 +12,7 @@ import (
 func TestTimingsInAHeartbeat(t *testing.T) {
 	sent := BrokerReport{
 		Timings: &Timings{Exempt: true, Bytes: 7, Dirs: []DirWaits{{UUID{1}, Waits{2, 3}}}, Followers: []FollowerWaits{{4, Waits{5, 6}}}},
-		Slow:    SlowSet{{1, UUID{}}, {2, UUID{3}}},
+		Slow:    SlowSet{{1, UUID{}}, {2, UUID{3}}}, ShortOfCPU: true,
 	}
 	var tags kmsg.Tags
 	sent.Encode(&tags)

@@ -49,7 +49,7 @@ func (src *Sources) Counters() Counters {
 		}
 	}
 	c.Partitions, c.Users = src.Replicas.PartitionBytes(), src.Requests.Users.Totals()
-	c.Waits = Waits{src.Requests.ProduceTimes(), map[string]metadata.Waits{}, map[int32]metadata.Waits{}}
+	c.Waits = Waits{src.Requests.ProduceTimes(), map[string]metadata.Waits{}, map[int32]metadata.Waits{}, src.CPUShortage()}
 	for _, f := range src.Replicas.Timings().Followers {
 		c.Waits.Followers[f.Broker] = f.Waits
 	}
@@ -77,7 +77,7 @@ func (h *History) Start(broker int32, read func() Counters) {
 	h.stop, h.done = make(chan struct{}), make(chan struct{})
 	last := read()
 	h.current.Store(&operations.History{Broker: broker, End: time.Now()})
-	h.load.Store(&operations.Usage{Brokers: []operations.BrokerLoad{{Broker: broker}}, PastSince: time.Now()})
+	h.load.Store(&operations.Usage{Brokers: []operations.BrokerLoad{{Broker: broker, CPU: last.Waits.CPU}}, PastSince: time.Now()})
 	load := newLoadRecorder(broker, &last, time.Now())
 	go func() {
 		defer close(h.done)

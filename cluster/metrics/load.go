@@ -54,6 +54,7 @@ type Waits struct {
 	Produce   handlers.ProduceTimes
 	Syncs     map[string]metadata.Waits // by log directory
 	Followers map[int32]metadata.Waits
+	CPU       *operations.CPUShortage // nil if unknown
 }
 
 // loadReading is the part of a Counters that is kept for an operations.LoadWindow.
@@ -121,6 +122,12 @@ func (l *loadRecorder) brokerLoad() operations.BrokerLoad {
 	for id, w := range to.Followers {
 		if m := mean(w.Total-from.Followers[id].Total, w.Count-from.Followers[id].Count); m.Count > 0 {
 			load.Followers[id] = m
+		}
+	}
+	if from.CPU != nil && to.CPU != nil {
+		load.CPU = &operations.CPUShortage{Seconds: to.CPU.Seconds - from.CPU.Seconds}
+		if load.CPU.Seconds > 0 {
+			load.CPU.Evidence = to.CPU.Evidence
 		}
 	}
 	return load

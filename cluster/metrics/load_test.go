@@ -18,11 +18,11 @@ import (
 func TestLoadWindow(t *testing.T) {
 	const ms = time.Millisecond
 	now := time.Unix(1e9, 0)
-	l := newLoadRecorder(1, &Counters{}, now)
+	l := newLoadRecorder(1, &Counters{Waits: Waits{CPU: &operations.CPUShortage{Seconds: 8}}}, now)
 	busy := &Counters{Partitions: map[engine.TopicPartition]replica.Bytes{{Topic: "a"}: {In: 30}, {Topic: "b"}: {Out: 60}}, Waits: Waits{
 		handlers.ProduceTimes{Requests: 2, Queue: 2 * ms, Local: 4 * ms, Remote: 6 * ms, Throttle: 8 * ms},
 		map[string]metadata.Waits{"/fast": {Count: 100, Total: 100 * ms}, "/slow": {Count: 2, Total: 40 * ms}},
-		map[int32]metadata.Waits{3: {Count: 2, Total: 10 * ms}},
+		map[int32]metadata.Waits{3: {Count: 2, Total: 10 * ms}}, &operations.CPUShortage{Seconds: 12, Evidence: "a quota"},
 	}}
 	sample := func(last *Counters) *operations.Usage {
 		now = now.Add(operations.HistoryInterval)
@@ -39,11 +39,13 @@ func TestLoadWindow(t *testing.T) {
 		Broker: 1, Traffic: &operations.Traffic{BytesIn: 1, BytesOut: 2},
 		Produce: &operations.ProduceTime{QueueMs: 1, LocalMs: 2, RemoteMs: 3, ThrottleMs: 4},
 		Sync:    operations.Mean{Ms: 20, Count: 2}, Followers: map[int32]operations.Mean{3: {Ms: 5, Count: 2}},
+		CPU: &operations.CPUShortage{Seconds: 4, Evidence: "a quota"},
 	}
 	if !reflect.DeepEqual(u.Brokers[0], want) || len(u.Partitions) > 0 {
 		t.Errorf("at the end of the window: %+v", u)
 	}
-	if b := sample(busy).Brokers[0]; b.Produce != nil || b.Sync.Count > 0 || len(b.Followers) > 0 || b.Traffic.Bytes() > 0 {
+	b := sample(busy).Brokers[0]
+	if b.Produce != nil || b.Sync.Count > 0 || len(b.Followers) > 0 || b.Traffic.Bytes() > 0 || *b.CPU != (operations.CPUShortage{}) {
 		t.Errorf("after the window: %+v", b)
 	}
 }

@@ -36,6 +36,8 @@ type Sources struct {
 	InputBudget int64
 	// Saturated reports, for each resource, whether clients are waiting for it.
 	Saturated func() map[string]bool
+	// CPUShortage returns the total since the start, or nil if it is unknown.
+	CPUShortage func() *operations.CPUShortage
 	// Partitions enables per-partition series.
 	Partitions bool
 	// GroupLag computes the lag of the groups that this broker coordinates.
@@ -108,7 +110,10 @@ func newCatalogue(src *Sources) *catalogue {
 func (c *catalogue) broker(src *Sources) {
 	info := c.gauge("broker_info", "Always 1. The labels identify the node, its cluster, its versions and its I/O backend.", "node_id", "cluster_id", "version", "go_version", "io_backend")
 	scrape := c.gauge("broker_time_seconds", "Current time of the broker's clock, in seconds since the Unix epoch.")
-	saturated := c.gauge("broker_saturated", "1 while clients wait for a saturated resource, otherwise 0. By resource: disk (group commits are slow and run without a pause), request_memory (increase queued.max.request.bytes), workers (increase num.io.threads), event_loops (increase num.network.threads).", "resource")
+	saturated := c.gauge("broker_saturated", "1 while clients wait for a saturated resource, otherwise 0. By resource: "+
+		"cpu (a CPU limit or too few cores; absent if the kernel does not show it), disk (group commits are slow and run without a pause), "+
+		"request_memory (increase queued.max.request.bytes), workers (increase num.io.threads), "+
+		"event_loops (increase num.network.threads). While cpu is 1, disk, workers and event_loops are 0.", "resource")
 	limits := c.gauge("broker_limit_used_ratio", "Used fraction of a limit at which everything new is refused, by limit: groups, schemas, "+
 		"share_sessions, share_partitions, acls, connections (1 while a listener is full, otherwise 0).", "limit")
 	c.section(func(s *sink) {

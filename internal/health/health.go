@@ -225,6 +225,9 @@ func (e *evaluation) findProblems() {
 		if n.SlowLogDir {
 			problem("broker %d has a slow disk", n.ID)
 		}
+		if n.SlowCPU {
+			problem("broker %d is far slower than the others for lack of CPU", n.ID)
+		}
 		if n.SlowLink {
 			problem("broker %d has a slow link to the other brokers", n.ID)
 		}

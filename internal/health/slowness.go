@@ -16,6 +16,8 @@ const (
 	skewedShare, minSkewedBytes = 0.9, 100 << 10
 	// A client waits long from longThrottle ms per second, summed over its connections. At most maxThrottled are named.
 	longThrottle, maxThrottled = 500, 3
+	// A broker is short of CPU from shortSeconds in an operations.LoadWindow. Less is a burst, which hardly moves its means.
+	shortSeconds = 5
 )
 
 // Cause is a kind of Slowness.
@@ -26,6 +28,7 @@ const (
 	Throttled Cause = iota
 	SlowBroker
 	Skewed
+	ShortOfCPU
 )
 
 // Slowness is a reason why clients may find the cluster slow. It never makes the cluster unhealthy.
@@ -49,21 +52,36 @@ func FindSlowness(clients []operations.UsageRow, brokers []operations.BrokerLoad
 		add(Throttled, count(more, "more client is", "more clients are")+" throttled")
 	}
 	syncs := make(map[int32]operations.Mean)
+	cpus := make(map[int32]*operations.CPUShortage)
 	var ids []int32 // a follower may not have reported its own load
 	for _, b := range brokers {
-		syncs[b.Broker], ids = b.Sync, append(ids, b.Broker)
+		syncs[b.Broker], cpus[b.Broker], ids = b.Sync, b.CPU, append(ids, b.Broker)
 		for id := range b.Followers {
 			ids = append(ids, id)
 		}
 	}
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
+		if text := judgeCPU(id, cpus[id]); text != "" { // its syncs and its replication then look slow too
+			add(ShortOfCPU, text)
+			continue
+		}
 		add(SlowBroker, cmp.Or(judgeSpeed(id, compare(syncs, id), asFollower(brokers, id)), judgeLink(brokers, id)))
 	}
 	if complete {
 		add(Skewed, judgeSkew(brokers))
 	}
 	return found
+}
+
+// judgeCPU says why a broker is short of CPU, or returns "".
+func judgeCPU(id int32, cpu *operations.CPUShortage) string {
+	if cpu == nil || cpu.Seconds < shortSeconds {
+		return ""
+	}
+	window := operations.LoadWindow.Seconds()
+	return fmt.Sprintf("broker %d was short of CPU for %.0f of the last %.0f seconds: %s",
+		id, min(cpu.Seconds, window), window, cpu.Evidence)
 }
 
 // comparison has the time of a broker and the lower median of its peers, in ms.

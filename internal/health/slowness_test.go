@@ -27,6 +27,11 @@ func TestSlowness(t *testing.T) {
 	even, hot := three{1, 1, 1}, three{99e4, 1e4, 0}
 	hiccup := cluster(even, even, even)
 	hiccup[0].Sync = operations.Mean{Ms: 500, Count: 1}
+	shortOfCPU := func(seconds float64) []operations.BrokerLoad {
+		brokers := cluster(three{1, 20, 1}, even, even)
+		brokers[1].CPU = &operations.CPUShortage{Seconds: seconds, Evidence: "a quota"}
+		return brokers
+	}
 	for name, c := range map[string]struct {
 		brokers []operations.BrokerLoad
 		want    string
@@ -35,6 +40,9 @@ func TestSlowness(t *testing.T) {
 		"small difference":    {cluster(three{1, 1, 4}, even, even), ""},
 		"one slow sync":       {hiccup, ""},
 		"disk":                {cluster(three{1, 20, 1}, even, even), "a disk of broker 1"},
+		"CPU, not disk":       {shortOfCPU(25), "broker 1 was short of CPU for 25 of the last 30 seconds: a quota"},
+		"CPU of one broker":   {shortOfCPU(25)[1:2], "broker 1 was short of CPU"},
+		"disk, and a burst":   {shortOfCPU(2), "a disk of broker 1"},
 		"somewhat slow disk":  {cluster(three{1, 8, 1}, even, even), "a disk of broker 1"},
 		"link":                {cluster(even, three{4, 4, 29}, even), "2 is a slow follower: it confirms records after 35.0 ms"},
 		"follower unreported": {cluster(three{1, 1, 20}, even, even)[:2], "check its disks and"},

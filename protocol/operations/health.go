@@ -58,9 +58,10 @@ type Node struct {
 	StalledLogDir  bool `json:"stalled_log_dir,omitempty"`
 	FullLogDir     bool `json:"full_log_dir,omitempty"`
 	// SlowLogDir and SlowLink are true while a disk or the network link is far slower than those of the other
-	// brokers, and during the probation that follows.
+	// brokers, and during the probation that follows. SlowCPU replaces both if the broker was short of CPU then.
 	SlowLogDir bool `json:"slow_log_dir,omitempty"`
 	SlowLink   bool `json:"slow_link,omitempty"`
+	SlowCPU    bool `json:"slow_cpu,omitempty"`
 	// Logins is empty for a node that is down, or of a release without this report.
 	Logins Logins `json:"logins,omitzero"`
 	// Replicas counts the node's replicas, and Leaders the partitions that it leads.

@@ -23,6 +23,15 @@ type BrokerLoad struct {
 	Sync Mean `json:"disk_sync,omitzero"`
 	// Followers has the time that each follower took to receive and sync this broker's records.
 	Followers map[int32]Mean `json:"followers,omitempty"`
+	// CPU is nil if the broker is of an earlier release, or its kernel does not show how long it waits for a CPU.
+	CPU *CPUShortage `json:"cpu_shortage,omitempty"`
+}
+
+// CPUShortage is the time for which a lack of CPU delayed the clients of a broker.
+type CPUShortage struct {
+	Seconds float64 `json:"seconds"`
+	// Evidence says what the broker saw in the last of those seconds.
+	Evidence string `json:"evidence,omitempty"`
 }
 
 // Traffic is the rate of record bytes from producers and to consumers.

@@ -57,7 +57,10 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 	if node := v.handler.node; node != nil {
 		f, id := node.Stats(), node.History().Broker
 		for _, resource := range f.Saturated {
-			add(false, "/node", "This broker", "Broker %d is saturated, which delays clients: %s.", id, saturated(resource))
+			inSlowness := resource == "cpu" && s.Limited == "" // which names every such broker
+			if !inSlowness {
+				add(false, "/node", "This broker", "Broker %d is saturated, which delays clients: %s.", id, saturated(resource))
+			}
 		}
 		if left := time.Until(f.OverdueExpiry); !f.OverdueExpiry.IsZero() {
 			if left < 0 {
@@ -113,6 +116,8 @@ func partitionsAre(n int) string {
 // saturated describes a saturated resource, given the broker's name for it.
 func saturated(resource string) string {
 	switch resource {
+	case "cpu":
+		return "it is short of CPU"
 	case "disk":
 		return "disk writes are slow"
 	case "request_memory":

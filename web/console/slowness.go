@@ -33,6 +33,7 @@ var slownessLinks = map[health.Cause]link{
 	health.Throttled:  {"/top?sort=-throttled", "Throttled clients"},
 	health.SlowBroker: {"/top/brokers", "Latency by broker"},
 	health.Skewed:     {"/top/partitions", "Busiest partitions"},
+	health.ShortOfCPU: {"/top/brokers", "Latency by broker"},
 }
 
 func newSlowness(u client.Usage) slowness {

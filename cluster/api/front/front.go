@@ -16,6 +16,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/internal/machine"
 	"kserver/netio"
+	"kserver/protocol/operations"
 )
 
 // Config configures a Front.
@@ -63,7 +64,7 @@ func New(cfg Config) (*Front, error) {
 	// Heavy tasks may use half of the processors and half of the request memory.
 	processors := min(runtime.NumCPU(), machine.Cores())
 	f.workers = newWorkers(n.Workers, max(1, processors/2), n.RequestMemoryBytes/2)
-	f.monitor = newSaturationMonitor(cfg.Logger, f.load)
+	f.monitor = newSaturationMonitor(cfg.Logger, f.load, readCPU().known())
 	f.admission = newAdmission(n, cfg.Descriptors.Connections)
 	f.handler = newConnHandler(f.workers, f.monitor, cfg.Logger)
 	f.handler.checkRevoked = cfg.CheckRevoked
@@ -185,6 +186,12 @@ func (f *Front) HandshakeFailures() map[string]int64 { return f.server.Handshake
 
 // Saturated reports, by resource name, whether the resource is saturated.
 func (f *Front) Saturated() map[string]bool { return f.monitor.saturated() }
+
+// ShortOfCPU reports whether the CPU is saturated. It never blocks.
+func (f *Front) ShortOfCPU() bool { return f.monitor.shortOfCPU.Load() }
+
+// CPUShortage returns the total since the start, which must not be modified, or nil if it is unknown.
+func (f *Front) CPUShortage() *operations.CPUShortage { return f.monitor.cpuShortage.Load() }
 
 // Throttled returns the number of connections whose next request is being throttled.
 func (f *Front) Throttled() int64 { return f.handler.throttled.Load() }

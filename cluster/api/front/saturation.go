@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/internal/loglimit"
+	"kserver/protocol/operations"
 )
 
 // Saturation monitoring shows what clients wait for when the broker cannot keep up. A metric names the
@@ -39,6 +40,7 @@ type load struct {
 	queued       time.Duration   // time during which tasks were waiting for workers
 	loops        []time.Duration // busy time of each event loop
 	disks        []DiskLoad
+	cpu          cpuCounters
 }
 
 // DiskLoad is the cumulative load of one log directory.
@@ -54,9 +56,12 @@ func (f *Front) load() *load {
 	n := f.server.Stats()
 	return &load{
 		received: n.BytesReceived, memory: n.InputBytes, memoryLimit: f.cfg.Network.RequestMemoryBytes, memoryPauses: n.BudgetPauses,
-		queued: f.workers.waited(), loops: f.server.Busy(), disks: f.cfg.Disks(),
+		queued: f.workers.waited(), loops: f.server.Busy(), disks: f.cfg.Disks(), cpu: readCPU(),
 	}
 }
+
+// resourceCPU is the index of the CPU in resources. It is judged first, because it overrules others.
+const resourceCPU = 0
 
 // resources lists the resources that can be saturated.
 var resources = [...]struct {
@@ -64,30 +69,38 @@ var resources = [...]struct {
 	advice string
 	// why describes the evidence of saturation between two samples, or returns "" if there is none.
 	why func(was, is *load, d time.Duration) string
+	// timed is set if the evidence is a duration, which includes any wait for a CPU.
+	timed bool
 }{
+	resourceCPU: {
+		"cpu",
+		"the broker waits for a CPU, which also makes its disks and threads look slow: " +
+			"raise or remove its CPU limit, give it more cores, or let producers send larger batches",
+		cpuShort, false,
+	},
 	{
 		"disk",
 		"records arrive faster than they can be synced: " +
 			"use faster disks, add directories to log.dirs, or set producer quotas",
-		diskBusy,
+		diskBusy, true,
 	},
 	{
 		"request_memory",
 		"reading is paused on connections with unfinished requests or unread responses: " +
 			"raise queued.max.request.bytes, or set client quotas",
-		memoryExhausted,
+		memoryExhausted, false,
 	},
 	{
 		"workers",
 		"requests wait for an I/O thread, and large requests wait for each other: " +
 			"raise num.io.threads if CPUs are idle, or set client quotas",
-		workersBusy,
+		workersBusy, true,
 	},
 	{
 		"event_loops",
 		"connections wait for a network thread: " +
 			"raise num.network.threads if CPUs are idle, or set client quotas",
-		loopsBusy,
+		loopsBusy, true,
 	},
 }
 
@@ -150,6 +163,9 @@ type saturationMonitor struct {
 	read   func() *load
 	awake  atomic.Bool
 	lines  loglimit.Limiter[string] // by resource
+	// Heartbeats and the history read these without mu, which is held while the log is written.
+	shortOfCPU  atomic.Bool
+	cpuShortage atomic.Pointer[operations.CPUShortage] // since the start; nil if the kernel does not show it
 
 	mu     sync.Mutex
 	closed bool
@@ -159,8 +175,12 @@ type saturationMonitor struct {
 	states [len(resources)]saturation
 }
 
-func newSaturationMonitor(logger *slog.Logger, read func() *load) *saturationMonitor {
-	return &saturationMonitor{logger: logger, read: read, lines: loglimit.Limiter[string]{Interval: saturationLogInterval}}
+func newSaturationMonitor(logger *slog.Logger, read func() *load, knowsCPU bool) *saturationMonitor {
+	w := &saturationMonitor{logger: logger, read: read, lines: loglimit.Limiter[string]{Interval: saturationLogInterval}}
+	if knowsCPU {
+		w.cpuShortage.Store(new(operations.CPUShortage))
+	}
+	return w
 }
 
 // wake starts sampling, which continues until the node is idle.
@@ -206,13 +226,33 @@ func (w *saturationMonitor) sample(now time.Time, is *load) bool {
 	for i := range resources {
 		why := resources[i].why(was, is, d)
 		s := &w.states[i]
-		if s.record(now, d, why != ""); why != "" && s.on && w.lines.Allow(resources[i].name, now) {
+		s.record(now, d, why != "")
+		if i == resourceCPU {
+			w.publishCPU(d, why)
+		}
+		mayBeCPU := resources[i].timed && w.states[resourceCPU].busy > 0 // the next sample will tell
+		if why != "" && w.reports(i) && !mayBeCPU && w.lines.Allow(resources[i].name, now) {
 			w.logger.Warn("saturated", "resource", resources[i].name, "since", s.since.UTC().Format(time.RFC3339),
 				"for", now.Sub(s.since).Round(time.Second), "seen", why, "advice", resources[i].advice)
 		}
 		more = more || s.on || s.busy > 0
 	}
 	return more
+}
+
+// publishCPU updates shortOfCPU and cpuShortage after a sample that covers the duration d. The caller holds mu.
+func (w *saturationMonitor) publishCPU(d time.Duration, why string) {
+	on := w.states[resourceCPU].on
+	w.shortOfCPU.Store(on)
+	if total := w.cpuShortage.Load(); total != nil && on && why != "" {
+		w.cpuShortage.Store(&operations.CPUShortage{Seconds: total.Seconds + d.Seconds(), Evidence: why})
+	}
+}
+
+// reports reports whether a resource is saturated, and a lack of CPU does not explain that. The caller holds mu.
+func (w *saturationMonitor) reports(resource int) bool {
+	overruled := resources[resource].timed && w.states[resourceCPU].on
+	return w.states[resource].on && !overruled
 }
 
 // record records a sample that covers the duration d before now.
@@ -231,13 +271,16 @@ func (s *saturation) record(now time.Time, d time.Duration, spent bool) {
 	}
 }
 
-// saturated reports, by resource name, whether the resource is saturated.
+// saturated reports, by resource name, whether the resource is saturated. It omits the CPU if that is unknown.
 func (w *saturationMonitor) saturated() map[string]bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := make(map[string]bool, len(resources))
 	for i := range resources {
-		out[resources[i].name] = w.states[i].on
+		out[resources[i].name] = w.reports(i)
+	}
+	if w.cpuShortage.Load() == nil {
+		delete(out, resources[resourceCPU].name)
 	}
 	return out
 }

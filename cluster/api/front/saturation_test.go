@@ -19,7 +19,7 @@ type watched struct {
 
 func newWatched(t *testing.T) *watched {
 	x := &watched{t: t, now: time.Unix(1000, 0)}
-	x.w = newSaturationMonitor(slog.New(slog.NewTextHandler(&x.log, nil)), nil)
+	x.w = newSaturationMonitor(slog.New(slog.NewTextHandler(&x.log, nil)), nil, true)
 	x.is = load{memoryLimit: 1000, loops: make([]time.Duration, 2), disks: make([]DiskLoad, 2)}
 	x.second(func(*load) {})
 	return x
@@ -133,7 +133,7 @@ func TestSaturationLasts(t *testing.T) {
 
 // The watch sleeps until a client is active, and sleeps again when the client is idle.
 func TestWatchSleeps(t *testing.T) {
-	w := newSaturationMonitor(slog.New(slog.DiscardHandler), func() *load { return &load{memoryLimit: 1000} })
+	w := newSaturationMonitor(slog.New(slog.DiscardHandler), func() *load { return &load{memoryLimit: 1000} }, true)
 	w.wake()
 	w.timer.Stop()
 	for range 2 { // the second sample equals the first

@@ -3,8 +3,10 @@ package controller
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/clock"
 	"kserver/protocol"
 )
 
@@ -41,4 +43,29 @@ func TestSlowReplicas(t *testing.T) {
 	}
 	propose(protocol.None, 3, 4, 2)
 	c.expect("t", "3 1 [3 4 2]")
+}
+
+// A broker that is slow for lack of CPU is not said to have a slow disk, also not during its probation.
+func TestSlowForLackOfCPU(t *testing.T) {
+	now := clock.NewManual(time.Unix(1_000_000, 0))
+	f := newFleetWith(t, func(c *Config) { c.Clock = now })
+	commits := map[int32]metadata.Waits{}
+	expect := func(commit time.Duration, shortOfCPU bool, want string) {
+		t.Helper()
+		for range 10 {
+			for id, took := range map[int32]time.Duration{2: commit, 3: time.Millisecond, 4: time.Millisecond} {
+				commits[id] = metadata.Waits{Count: commits[id].Count + 1, Total: commits[id].Total + took}
+				timings := &metadata.Timings{Dirs: []metadata.DirWaits{{Dir: metadata.UUID{byte(id)}, Waits: commits[id]}}}
+				f.beatWith(id, metadata.BrokerReport{Timings: timings, ShortOfCPU: shortOfCPU && id == 2})
+			}
+			now.Advance(time.Second)
+		}
+		if problems := f.described().Health.Problems; !slices.Equal(problems, []string{want}) {
+			t.Errorf("the problems are %q, want %q", problems, want)
+		}
+	}
+	const cpu = "broker 2 is far slower than the others for lack of CPU"
+	expect(100*time.Millisecond, true, cpu)
+	expect(time.Millisecond, false, cpu)
+	expect(100*time.Millisecond, false, "broker 2 has a slow disk")
 }

@@ -27,6 +27,8 @@ type timingMeter struct {
 	since time.Time
 	// verdicts is by log directory. The link has the zero id.
 	verdicts map[metadata.UUID]verdict
+	// shortOfCPU is from the last report. slowCPU is its value at the last far slower reading, so it lasts through a probation.
+	shortOfCPU, slowCPU bool
 }
 
 // takeTimings takes the measurements from a heartbeat, and reports whether Slow has changed.
@@ -45,6 +47,7 @@ func (t *Tracker) takeTimings(image *metadata.MetadataImage, b *metadata.Broker,
 	} else if m.init().add(report.Timings, now); report.Timings.Exempt {
 		clear(m.verdicts)
 	}
+	m.shortOfCPU = report.ShortOfCPU
 	return (len(report.Slow) > 0 || t.slow.Has(b.ID)) && t.applyVerdicts(image)
 }
 
@@ -117,9 +120,17 @@ func (t *Tracker) ReviewTimings(image *metadata.MetadataImage) News {
 		for dir, v := range m.verdicts {
 			at, slower := all.compare(metadata.SlowPart{Broker: b.ID, Dir: dir}, v.slow)
 			m.verdicts[dir] = v.next(now, at, slower, t.cfg.Probation)
+			if m.verdicts[dir].last.After(v.last) {
+				m.slowCPU = m.shortOfCPU
+			}
 		}
 	}
 	return News{Drawbacks: t.applyVerdicts(image)}
+}
+
+// SlowCPU reports whether a lack of CPU explains the parts that a broker has in Slow.
+func (t *Tracker) SlowCPU(broker int32) bool {
+	return t.slow.Has(broker) && t.Broker(broker).timings.slowCPU
 }
 
 // applyVerdicts updates Slow, and reports whether it has changed.
@@ -136,7 +147,8 @@ func (t *Tracker) applyVerdicts(image *metadata.MetadataImage) bool {
 		switch was, is := before.Has(b.ID), slow.Has(b.ID); {
 		case is && !was:
 			t.cfg.Logger.Warn("broker is far slower than its peers: it gives up leadership, and leaves the ISRs that have enough other members",
-				"broker", b.ID, "link", m.verdicts[metadata.UUID{}].slow, "commit_latency", m.slowestDisk().Round(time.Millisecond))
+				"broker", b.ID, "link", m.verdicts[metadata.UUID{}].slow, "short_of_cpu", m.slowCPU,
+				"commit_latency", m.slowestDisk().Round(time.Millisecond))
 		case was && !is:
 			t.cfg.Logger.Info("broker is no longer treated as slow", "broker", b.ID)
 		}

@@ -14,7 +14,7 @@
 //	backup.go    what the store protects, and how old the backup is
 //	network.go   listeners, advertised addresses
 //	nodes.go     certificates, logins and ACLs between nodes; the controllers
-//	slowness.go  throttled clients, slow brokers and uneven load
+//	slowness.go  throttled clients, slow brokers, a lack of CPU and uneven load
 //	differences.go  settings and clocks on which the nodes disagree
 //	owners.go    whether the broker's user can use its files
 package doctor

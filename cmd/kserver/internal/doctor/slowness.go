@@ -18,6 +18,7 @@ var slownessAdvice = map[health.Cause]string{
 	health.Throttled:  "if that is not intended, raise the quota: kserver quota list",
 	health.SlowBroker: "compare the brokers: kserver top --by broker",
 	health.Skewed:     "find the busiest partitions: kserver top --by partition",
+	health.ShortOfCPU: "raise or remove its CPU limit, give it more cores, or look for small batches: kserver top --batches",
 }
 
 // slowness asks the brokers, as this node would, why clients may find them slow. It has no finding unless this broker runs.
