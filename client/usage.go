@@ -165,6 +165,7 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 		sum.Requests += r.Requests
 		sum.Errors += r.Errors
 		sum.Throttled += r.Throttled
+		sum.Batches = sum.Batches.Plus(r.Batches)
 		if names := software[key]; r.Software != "" && len(names) <= maxSoftware && !slices.Contains(names, r.Software) {
 			software[key] = append(names, r.Software)
 			if names = slices.Sorted(slices.Values(software[key])); len(names) > maxSoftware {
@@ -180,6 +181,22 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 			cmp.Compare(a.User, b.User), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Topic, b.Topic))
 	})
 	return rows
+}
+
+// TopBatches is like Top, for a Usage of operations.ViewBatches. Without "topic" in by, it adds up the topics.
+func (u Usage) TopBatches(by []string, order string) []operations.UsageRow {
+	if !slices.Contains(by, "topic") {
+		u.Rows = slices.Clone(u.Rows)
+		for i := range u.Rows {
+			u.Rows[i].Topic = ""
+		}
+	}
+	return u.Top(by, order)
+}
+
+// LingerAdvice names the producers that would gain most from a higher linger.ms, in a Usage of operations.ViewBatches.
+func (u Usage) LingerAdvice() []string {
+	return health.AdviseLinger(u.Top([]string{"user", "client-id", "topic"}, "in"))
 }
 
 // TopPartitions returns the partitions sorted by one of the UsageOrders that count bytes, the largest first.

@@ -71,6 +71,8 @@ type AppendInfo struct {
 	Duplicate bool
 	// Decompressed is the number of bytes that were decompressed to validate the batch.
 	Decompressed int64
+	// Recompressed means that the topic's compression.type made the log rewrite a client's batch with another codec.
+	Recompressed bool
 }
 
 // AppendAsLeader validates b, assigns offsets and the leader epoch in place, and appends it with one
@@ -135,6 +137,7 @@ func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
 		return AppendInfo{}, err
 	}
 	info.Decompressed = valid.Decompressed
+	info.Recompressed = o.Origin == OriginClient && valid.Batch.Codec() != recordbatch.Batch(b).Codec()
 	if !info.Duplicate {
 		info.LogAppendTime = appendTime
 	}

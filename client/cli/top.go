@@ -28,6 +28,10 @@ or busy cores held the broker up, which lengthens all the other times.
 
 --by partition shows the record bytes of each broker's 1000 busiest partitions over 5 seconds.
 
+--batches shows the record batches that producers send: their mean bytes and records, their codecs, and
+the share that the broker compresses again because the topic's compression.type differs. A note names
+the producers that would gain most from a higher linger.ms.
+
 It needs kserver brokers, and the Describe permission on the cluster. Topics that you may not
 describe are shown as (hidden). Beyond thousands of pairs of client and topic, a broker adds up the
 smallest by user and address, or by topic, with (others) for their other names.`
@@ -42,6 +46,7 @@ func newTopCommand(environ []string) *cobra.Command {
   kserver top --by user --sort errors
   kserver top --by broker
   kserver top --by partition
+  kserver top --batches --by topic,client-id
   watch kserver top
   kserver quota set --client-id importer producer_byte_rate=1048576    # then limit a client`,
 		Args: exactly(),
@@ -53,6 +58,7 @@ func newTopCommand(environ []string) *cobra.Command {
 	by := cmd.Flags().StringSlice("by", client.UsageNames[:3], "`names` to group by: "+strings.Join(names, ", "))
 	order := cmd.Flags().String("sort", "bytes", "`rate` to sort by: "+strings.Join(orders, ", "))
 	limit := cmd.Flags().UintP("limit", "n", 20, "show at most this `number` of rows; 0 shows all")
+	batches := cmd.Flags().Bool("batches", false, "show the size and the codec of the producers' batches")
 	completeWith(cmd, "by", names...)
 	completeWith(cmd, "sort", orders...)
 	var view operations.UsageView
@@ -63,7 +69,7 @@ func newTopCommand(environ []string) *cobra.Command {
 		if !slices.Contains(orders, *order) {
 			return client.Usagef("--sort %s: give one of %s", *order, strings.Join(orders, ", "))
 		}
-		view, err = topView(*by, *order)
+		view, err = topView(*by, *order, *batches)
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
@@ -83,6 +89,11 @@ func newTopCommand(environ []string) *cobra.Command {
 			return showTop(s.out, u, u.TopBrokers(*order), *limit, header, brokerCells)
 		case operations.ViewPartitions:
 			return showTop(s.out, u, u.TopPartitions(*order), *limit, "TOPIC PARTITION BROKER IN/S OUT/S", partitionCells)
+		case operations.ViewBatches:
+			defer noteLinger(s.out, u)
+			header := strings.ToUpper(strings.Join(*by, " ")) + " IN/S BATCHES/S BYTES/BATCH RECORDS/BATCH CODEC RECOMPRESSED"
+			cells := func(r operations.UsageRow) []string { return batchCells(r, *by) }
+			return showTop(s.out, u, u.TopBatches(*by, *order), *limit, header, cells)
 		}
 		defer noteRackless(s.out, u)
 		header := strings.ToUpper(strings.Join(*by, " ")) + " IN/S OUT/S REQUESTS/S ERRORS/S THROTTLED-MS/S SOFTWARE"
@@ -92,11 +103,15 @@ func newTopCommand(environ []string) *cobra.Command {
 }
 
 // topView returns the view that has the given grouping and order.
-func topView(by []string, order string) (view operations.UsageView, _ error) {
+func topView(by []string, order string, batches bool) (view operations.UsageView, _ error) {
 	only := func(names ...string) bool {
 		return !slices.ContainsFunc(by, func(name string) bool { return !slices.Contains(names, name) })
 	}
 	switch {
+	case batches && slices.Contains(by, "partition"):
+		return view, client.Usagef("--by %s: batches are not counted by partition; use topic instead", strings.Join(by, ","))
+	case batches:
+		return operations.ViewBatches, nil
 	case only("broker"):
 		view = operations.ViewBrokers
 	case !slices.Contains(by, "partition"):
@@ -168,11 +183,30 @@ func partitionCells(p operations.PartitionLoad) []string {
 	return []string{p.Topic, number, fmt.Sprint(p.Broker), rateCell(p.BytesIn), rateCell(p.BytesOut)}
 }
 
-func usageCells(r operations.UsageRow, by []string) (cells []string) {
+func nameCells(r operations.UsageRow, by []string) (cells []string) {
 	names := map[string]string{"user": r.User, "client-id": r.Client, "address": r.Address, "topic": r.Topic, "broker": r.Broker.String()}
 	for _, name := range by {
 		cells = append(cells, names[name])
 	}
-	return append(cells, rateCell(r.BytesIn), rateCell(r.BytesOut),
+	return cells
+}
+
+func usageCells(r operations.UsageRow, by []string) []string {
+	return append(nameCells(r, by), rateCell(r.BytesIn), rateCell(r.BytesOut),
 		humanize.CommafWithDigits(r.Requests, 2), humanize.CommafWithDigits(r.Errors, 2), humanize.CommafWithDigits(r.Throttled, 0), r.Software)
+}
+
+func batchCells(r operations.UsageRow, by []string) []string {
+	b, recompressed := r.Batches, "no"
+	if b.Recompressed > 0 {
+		recompressed = fmt.Sprintf("%.3g%%", b.RecompressedPercent())
+	}
+	return append(nameCells(r, by), rateCell(b.Bytes), humanize.CommafWithDigits(b.Count, 2), humanize.IBytes(uint64(b.BytesEach())),
+		humanize.CommafWithDigits(b.RecordsEach(), 1), b.Codecs, recompressed)
+}
+
+func noteLinger(out *output, u client.Usage) {
+	for _, clause := range u.LingerAdvice() {
+		out.note("%s", clause)
+	}
 }

@@ -78,6 +78,7 @@ func TestTop(t *testing.T) {
 	await("--by partition", func(r row) bool { return r.Topic == "orders" && r.BytesIn > 0 && r.Broker != "" })
 	await("--by broker", func(r row) bool { return r.Broker == "2" })
 	c.says("REMOTE", "top", "--by", "broker")
+	c.says("SHORT-OF-CPU", "top", "--by", "broker")
 	c.fails(exitUsage, "not counted by client", "top", "--by", "partition,user")
 	c.fails(exitUsage, "sorted by bytes", "top", "--by", "broker", "--sort", "errors")
 	c.says("CLIENT-ID", "top")
@@ -87,6 +88,7 @@ func TestTop(t *testing.T) {
 	// Broker 1 is the controller, so it has the ACL when the command returns.
 	await("--by topic", func(r row) bool { return r.Topic == operations.UsageHidden })
 	await("--by partition", func(r row) bool { return r.Topic == operations.UsageHidden })
+	await("--by topic --batches", func(r row) bool { return r.Topic == operations.UsageHidden })
 	partitions := operations.DescribeUsage{View: operations.ViewPartitions, Topic: "orders"}
 	_, err := client.DescribeUsage(t.Context(), connect("console", client.PrivateAPIs()...), []int32{1}, partitions)
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -96,6 +98,55 @@ func TestTop(t *testing.T) {
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("the history of a hidden topic: %v", err)
 	}
+}
+
+func TestTopBatches(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.run(exitOK, words("topic create plain --partitions 1")...)
+	c.run(exitOK, words("topic create packed --partitions 1")...)
+	c.run(exitOK, words("config set topic packed compression.type=zstd")...)
+	_, address, _ := strings.Cut(c.environ[0], "=")
+	const records, recordBytes = 10, 1000
+	send := func(id, topic string, codec kgo.CompressionCodec) {
+		cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID(id), kgo.ProducerBatchCompression(codec), kgo.ManualFlushing())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		for range records {
+			cl.Produce(t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, recordBytes)}, nil)
+		}
+		if err := cl.Flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	await := func(by string, want func([]operations.UsageRow) bool) {
+		t.Helper()
+		for end := time.Now().Add(30 * time.Second); ; time.Sleep(200 * time.Millisecond) {
+			send("a", "plain", kgo.NoCompression())
+			send("b", "plain", kgo.Lz4Compression())
+			send("b", "packed", kgo.Lz4Compression())
+			out, _ := c.run(exitOK, words("top --batches -o json --by "+by)...)
+			var u client.Usage
+			if err := json.Unmarshal([]byte(out), &u); err != nil || time.Now().After(end) {
+				t.Fatalf("by %s: %v\n%s", by, err, out)
+			}
+			if len(u.Rows) == 2 && want(u.Rows) {
+				return
+			}
+		}
+	}
+	await("topic", func(rows []operations.UsageRow) bool {
+		plain, packed := rows[0].Batches, rows[1].Batches
+		return plain.Codecs == "lz4,none" && plain.Recompressed == 0 && packed.Codecs == "lz4" && packed.RecompressedPercent() == 100
+	})
+	await("client-id", func(rows []operations.UsageRow) bool {
+		a := rows[0].Batches
+		return rows[0].Client == "a" && a.RecordsEach() == records && a.BytesEach()/recordBytes == records
+	})
+	c.says("RECORDS/BATCH", "top", "--batches")
+	c.fails(exitUsage, "not counted by partition", "top", "--batches", "--by", "partition")
 }
 
 // A throttled client is a warning, which changes no exit code.

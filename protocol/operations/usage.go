@@ -23,6 +23,7 @@ const (
 	ViewClients    UsageView = ""           // Rows
 	ViewBrokers    UsageView = "brokers"    // Brokers, and the Rows of throttled clients
 	ViewPartitions UsageView = "partitions" // Brokers and Partitions
+	ViewBatches    UsageView = "batches"    // the Rows that have Batches
 	ViewPast       UsageView = "past"       // Past and PastSince
 )
 
@@ -59,6 +60,8 @@ type UsageRow struct {
 	Errors float64 `json:"errors_per_second"`
 	// Throttled is the throttle time that quotas imposed. It is 1000 while the client waits.
 	Throttled float64 `json:"throttle_ms_per_second"`
+	// Batches is set only with a Topic.
+	Batches Batches `json:"batches,omitzero"`
 }
 
 // These stand for names in a UsageRow.

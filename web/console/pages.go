@@ -44,6 +44,7 @@ var pages = []page{
 	{"/top", "top", "/top", showTop},
 	{"/top/brokers", "top_brokers", "/top", showTopBrokers},
 	{"/top/partitions", "top_partitions", "/top", showTopPartitions},
+	{"/top/batches", "top_batches", "/top", showTopBatches},
 	{"/top/past", "top_past", "/top", showTopPast},
 	{"/brokers", "brokers", "/brokers", showBrokers},
 	{"/cluster/metrics", "metrics", "/brokers", showMetrics},

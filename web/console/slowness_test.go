@@ -4,7 +4,9 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -47,4 +49,26 @@ func TestUnknownTrafficIsNotZero(t *testing.T) {
 			t.Errorf("%+v: %v", u, got)
 		}
 	}
+}
+
+func TestSmallBatchesAreNamed(t *testing.T) {
+	t.Parallel()
+	b := open(t)
+	b.change("/topic/create", url.Values{"topic": {"t"}}, nil)
+	writer, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.ClientID("<b>"), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerLinger(0), kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	defer writer.Close()
+	writing.Go(func() {
+		for writer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr() == nil {
+			time.Sleep(time.Millisecond)
+		}
+	})
+	b.await("/top/batches", "<bdi>&lt;b&gt;</bdi>", "<td>none</td>", "Client &#34;&lt;b&gt;&#34;", "a higher linger.ms")
+	b.await("/top/batches?by=topic", "<td>t</td>")
+	b.get(http.StatusBadRequest, "/top/batches?by=address")
 }

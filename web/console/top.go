@@ -17,11 +17,12 @@ type usageRow = operations.UsageRow
 // loadViews are the ways to group the load.
 var loadViews = []link{
 	{"/top?by=" + byClient, "Clients"}, {"/top?by=user", "Users"}, {"/top?by=client-id", "Client ids"}, {"/top?by=address", "Addresses"},
-	{"/top?by=topic", "Topics"}, {"/top?by=topic,user,client-id", "Topics and clients"},
+	{"/top?by=topic", "Topics"}, {"/top?by=" + byProducer, "Topics and clients"},
+	{"/top/batches?by=topic", "Batches by topic"}, {"/top/batches?by=" + byProducer, "Batches by client"},
 	{"/top/partitions", "Partitions"}, {"/top/brokers", "Brokers and latency"}, {"/top/past", "Last 24 hours"},
 }
 
-const byClient = "user,client-id,address"
+const byClient, byProducer = "user,client-id,address", "topic,user,client-id"
 
 // loadPage is the data of the template "load".
 type loadPage struct {
@@ -41,40 +42,56 @@ func (v *visit) load(path string, view operations.UsageView) (loadPage, client.U
 	return loadPage{loadViews, path, u.NotReported}, u, err
 }
 
-// topPage is the data of top.html.
+// topPage is the data of top.html and top_batches.html.
 type topPage struct {
 	loadPage
-	Has  map[string]bool // the names by which the load is grouped
-	List list[usageRow]
+	Has    map[string]bool // the names by which the load is grouped
+	List   list[usageRow]
+	Advice []string
 }
 
-func showTop(v *visit) (any, error) {
-	grouping := cmp.Or(v.form.Get("by"), byClient)
-	path := "/top?by=" + grouping
+// groupedLoad reads a view for one of the loadViews with a grouping. rows adds up the load, and columns follow those of the names.
+func (v *visit) groupedLoad(
+	view operations.UsageView, grouping string, rows func(client.Usage, []string, string) []usageRow, columns ...sorting[usageRow],
+) (topPage, client.Usage, error) {
+	path := v.URL.Path + "?by=" + grouping
 	if !slices.ContainsFunc(loadViews, func(l link) bool { return l.Path == path }) {
-		return nil, problem(http.StatusBadRequest, "The load cannot be grouped by %q.", grouping)
+		return topPage{}, client.Usage{}, problem(http.StatusBadRequest, "The load cannot be grouped by %q.", grouping)
 	}
-	head, u, err := v.load(path, operations.ViewClients)
-	if err != nil {
-		return nil, err
-	}
+	head, u, err := v.load(path, view)
 	page, by := topPage{loadPage: head, Has: make(map[string]bool)}, strings.Split(grouping, ",")
-	var columns []sorting[usageRow]
-	for _, name := range by {
+	for i, name := range by {
 		page.Has[name] = true
 		heading := map[string]string{"topic": "Topic", "user": "User", "client-id": "Client id", "address": "Address"}[name]
-		columns = append(columns, sorting[usageRow]{column: column{Name: heading}})
+		columns = slices.Insert(columns, i, sorting[usageRow]{column: column{Name: heading}})
 	}
-	rate := func(key, heading string) sorting[usageRow] {
-		return numberColumn(key, heading, client.UsageOrders[key])
-	}
-	columns = append(columns, rate("in", "In"), rate("out", "Out"), rate("requests", "Requests"), rate("errors", "Errors"),
-		rate("throttled", "Throttled"), sorting[usageRow]{column: column{Name: "Software"}})
 	names := func(r usageRow) string {
 		return strings.Join([]string{r.Topic, r.User, r.Client, r.Address, r.Software}, " ")
 	}
-	page.List = newList(v.URL, u.Top(by, "bytes"), names, columns)
-	return page, nil
+	page.List = newList(v.URL, rows(u, by, "bytes"), names, columns)
+	return page, u, err
+}
+
+func showTop(v *visit) (any, error) {
+	rate := func(key, heading string) sorting[usageRow] {
+		return numberColumn(key, heading, client.UsageOrders[key])
+	}
+	page, _, err := v.groupedLoad(operations.ViewClients, cmp.Or(v.form.Get("by"), byClient), client.Usage.Top,
+		rate("in", "In"), rate("out", "Out"), rate("requests", "Requests"), rate("errors", "Errors"), rate("throttled", "Throttled"),
+		sorting[usageRow]{column: column{Name: "Software"}})
+	return page, err
+}
+
+func showTopBatches(v *visit) (any, error) {
+	page, u, err := v.groupedLoad(operations.ViewBatches, cmp.Or(v.form.Get("by"), byProducer), client.Usage.TopBatches,
+		numberColumn("in", "In", func(r usageRow) float64 { return r.Batches.Bytes }),
+		numberColumn("batches", "Batches", func(r usageRow) float64 { return r.Batches.Count }),
+		numberColumn("size", "Bytes per batch", func(r usageRow) int64 { return r.Batches.BytesEach() }),
+		numberColumn("records", "Records per batch", func(r usageRow) float64 { return r.Batches.RecordsEach() }),
+		sorting[usageRow]{column: column{Name: "Codec"}},
+		numberColumn("recompressed", "Recompressed", func(r usageRow) float64 { return r.Batches.RecompressedPercent() }))
+	page.Advice = u.LingerAdvice()
+	return page, err
 }
 
 func showTopBrokers(v *visit) (any, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/quota"
+	"kserver/cluster/api/usage"
 	"kserver/cluster/replica"
 	"kserver/cluster/replica/purgatory"
 	"kserver/cluster/schemacheck"
@@ -114,6 +115,9 @@ type delayedProduce struct {
 	budget int64
 	// highRatio is set if an appended batch exceeded produceLoopRatio.
 	highRatio bool
+	// batches counts the accepted batches of each topic in resp. backToBack is the result of usage.Meter.Produced.
+	batches    []usage.Batches
+	backToBack bool
 	// txnStarts holds the coordinator's result for each partition on which the request starts a
 	// transaction.
 	txnStarts map[position]*txnStart
@@ -160,7 +164,7 @@ func newProduce(b *Broker, r *Request) *delayedProduce {
 	topics := d.resp.Topics[:0]
 	*d = delayedProduce{
 		b: b, r: r, req: d.req, budget: produceLoopDecompressed, group: d.group,
-		appended: d.appended[:0], leaders: d.leaders[:0], waits: d.waits[:0], due: d.due, late: d.late,
+		appended: d.appended[:0], leaders: d.leaders[:0], waits: d.waits[:0], batches: d.batches[:0], due: d.due, late: d.late,
 	}
 	d.resp.Default()
 	d.resp.Version, d.resp.Topics = r.Version, topics
@@ -292,6 +296,7 @@ func (d *delayedProduce) appendOnWorker() {
 // finish responds now, or waits for the appends to be acknowledged. Loop only.
 func (d *delayedProduce) finish() {
 	d.r.Client.highRatio = d.highRatio
+	d.backToBack = d.r.Client.Usage.Produced()
 	switch {
 	case d.req.Acks == 0:
 		d.countTopics()
@@ -355,6 +360,7 @@ func (d *delayedProduce) addResponseTopic(rt *protocol.ProduceTopic, topic *repl
 		out.Partitions = d.resp.Topics[:k+1][k].Partitions[:0]
 	}
 	d.resp.Topics = append(d.resp.Topics, out)
+	d.batches = append(d.batches, usage.Batches{})
 }
 
 // appendPartition appends to partition j of topic i and adds the result to the response, or returns
@@ -399,6 +405,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	default:
 		part.BaseOffset, part.LogStartOffset, part.LogAppendTime = info.FirstOffset, info.LogStartOffset, info.LogAppendTime
 		d.highRatio = d.highRatio || info.Decompressed > produceLoopRatio*int64(len(rp.Records))
+		d.batches[i].Add(rp.Records, info.Recompressed)
 		if d.req.Acks != 0 {
 			d.appended = append(d.appended, appended{p, i, j, info})
 		}

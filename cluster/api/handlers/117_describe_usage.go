@@ -42,6 +42,11 @@ func handle117DescribeUsage(b *Broker, r *Request) {
 			rows = slices.DeleteFunc(rows, func(row operations.UsageRow) bool { return row.Topic != "" || row.Throttled == 0 })
 			r.replyUsage(operations.Usage{Rows: rows, Brokers: load.Brokers})
 		})
+	case operations.ViewBatches:
+		b.Usage(func(rows []operations.UsageRow) {
+			rows = slices.DeleteFunc(rows, func(row operations.UsageRow) bool { return row.Batches.Count == 0 })
+			r.replyUsage(operations.Usage{Rows: rows})
+		})
 	case operations.ViewPartitions:
 		r.replyUsage(operations.Usage{Brokers: load.Brokers, Partitions: namePartitions(load.Partitions, what.Topic, r.visibleUsageTopic)})
 	case operations.ViewPast:

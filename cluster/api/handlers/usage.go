@@ -59,7 +59,11 @@ func (d *delayedProduce) countTopics() {
 			bytes += len(d.req.Topics[i].Partitions[j].Records)
 			failed = failed || t.Partitions[j].ErrorCode != 0
 		}
-		d.r.countTopic(t.Topic, usage.Counts{BytesIn: int64(bytes)}, failed)
+		batches := d.batches[i]
+		if d.backToBack {
+			batches = batches.BackToBack()
+		}
+		d.r.countTopic(t.Topic, usage.Counts{BytesIn: int64(bytes), Batches: batches}, failed)
 	}
 }
 

@@ -37,6 +37,7 @@ type Counts struct {
 	BytesIn, BytesOut, BytesOutNoRack int64
 	Requests, Errors                  int32
 	Throttled                         time.Duration
+	Batches                           Batches
 }
 
 func (c *Counts) weight() uint64 {
@@ -50,6 +51,7 @@ func (c *Counts) add(d Counts) {
 	c.Requests += d.Requests
 	c.Errors += d.Errors
 	c.Throttled += d.Throttled
+	c.Batches.add(d.Batches)
 }
 
 // window holds the counts of the current second and of the complete seconds before it.
@@ -81,6 +83,7 @@ func (w *window) rates(now int64) (r operations.UsageRow, ok bool) {
 	return operations.UsageRow{
 		BytesIn: float64(c.BytesIn) / n, BytesOut: float64(c.BytesOut) / n, Requests: float64(c.Requests) / n,
 		Errors: float64(c.Errors) / n, Throttled: c.Throttled.Seconds() * 1000 / n, BytesOutNoRack: float64(c.BytesOutNoRack) / n,
+		Batches: c.Batches.rates(),
 	}, c != Counts{}
 }
 
@@ -234,6 +237,7 @@ type Meter struct {
 	// user holds the totals of client.User, which include the throttle time up to pausedUntil.
 	user        *totals
 	pausedUntil time.Time
+	produced    time.Time // of the last Produce request
 }
 
 // Add counts load of a client on a topic, or in total if topic is "". The table keeps topic and c.User.

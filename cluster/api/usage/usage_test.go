@@ -121,7 +121,21 @@ func TestCost(t *testing.T) {
 	p.Imports = slices.DeleteFunc(p.Imports, func(path string) bool {
 		return len(p.ImportPos[path]) == 1 && p.ImportPos[path][0].Filename == "users.go"
 	})
-	if want := []string{"hash/maphash", "kserver/protocol/operations", "net/netip", "strings", "time"}; !slices.Equal(p.Imports, want) {
+	want := []string{"hash/maphash", "kserver/protocol/operations", "kserver/protocol/recordbatch", "net/netip", "strings", "time"}
+	if !slices.Equal(p.Imports, want) {
 		t.Errorf("the package imports %v (%v); only %v are known to take no lock", p.Imports, err, want)
+	}
+}
+
+func TestBackToBack(t *testing.T) {
+	m, now := newMeter()
+	for i, c := range []struct {
+		gap  time.Duration
+		want bool
+	}{{0, false}, {time.Millisecond, true}, {operations.BackToBackGap, false}, {0, true}} {
+		*now = now.Add(c.gap)
+		if got := m.Produced(); got != c.want {
+			t.Errorf("request %d, after %v: %v", i, c.gap, got)
+		}
 	}
 }

@@ -186,7 +186,7 @@ var allowed = []rule{
 
 	// From the socket to the response.
 	{"cluster/api/quota", nil},
-	{"cluster/api/usage", []string{"protocol/operations"}},
+	{"cluster/api/usage", []string{"protocol/operations", "protocol/recordbatch"}},
 	{"cluster/api/telemetry", []string{"protocol/..."}},
 	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations", "security/sasl"}},
 	{"cluster/api/handlers", []string{
