@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/cluster/api/handlers"
 	"kserver/internal/loglimit"
 	"kserver/protocol/operations"
 )
@@ -41,6 +42,7 @@ type load struct {
 	loops        []time.Duration // busy time of each event loop
 	disks        []DiskLoad
 	cpu          cpuCounters
+	produce      handlers.ProduceTimes
 }
 
 // DiskLoad is the cumulative load of one log directory.
@@ -56,7 +58,8 @@ func (f *Front) load() *load {
 	n := f.server.Stats()
 	return &load{
 		received: n.BytesReceived, memory: n.InputBytes, memoryLimit: f.cfg.Network.RequestMemoryBytes, memoryPauses: n.BudgetPauses,
-		queued: f.workers.waited(), loops: f.server.Busy(), disks: f.cfg.Disks(), cpu: readCPU(),
+		queued: f.workers.waited(), loops: f.server.Busy(), disks: f.cfg.Disks(),
+		cpu: readCPU(), produce: f.handler.broker.Metrics.ProduceTimes(),
 	}
 }
 

@@ -13,9 +13,9 @@ import (
 const (
 	// A quota is too low if it throttles the process in throttledShare of its periods, and a thread waits for stoppedShare of the
 	// time. With the default period of 100 ms, the broker then stops for tens of milliseconds, several times in each second.
-	throttledShare, stoppedShare = 0.5, 0.25
-	// The cores are too few if a thread waits for queuedShare of the time, and either each wait takes longWait or an event loop
-	// cannot keep up.
+	throttledShare, stoppedShare = 0.5, 0.4
+	// The cores are too few if a thread waits for queuedShare of the time, and clients notice that: the thread's
+	// mean wait or the mean queue time of a Produce request is longWait, or an event loop cannot keep up.
 	queuedShare, longWait = 0.5, 10 * time.Millisecond
 )
 
@@ -37,7 +37,8 @@ func cpuShort(was, is *load, d time.Duration) string {
 	if quota.Share() >= throttledShare && mayHaveStopped {
 		return quota.String()
 	}
-	delaysClients := delay.Each() >= longWait || loopsBusy(was, is, d) != ""
+	queued := (is.produce.Queue - was.produce.Queue) / time.Duration(max(1, is.produce.Requests-was.produce.Requests))
+	delaysClients := max(delay.Each(), queued) >= longWait || loopsBusy(was, is, d) != ""
 	if waiting >= queuedShare && delaysClients {
 		return fmt.Sprintf("a thread waited for a core %.0f %% of the time", 100*waiting)
 	}

@@ -14,6 +14,7 @@ type cpuSecond struct {
 	throttled          int64         // of 10 periods
 	waited             time.Duration // by one thread; 0 if the kernel does not count it
 	runs               int64
+	queued             time.Duration // by a Produce request
 	slowDisk, busyLoop bool
 }
 
@@ -23,6 +24,8 @@ func (c cpuSecond) apply(l *load) {
 	if c.waited > 0 {
 		l.cpu.delays = machine.RunDelays{"1": {Waited: delay.Waited + c.waited, Runs: delay.Runs + c.runs}}
 	}
+	l.produce.Requests++
+	l.produce.Queue += c.queued
 	if c.slowDisk {
 		l.disks[0].Rounds += 5
 		l.disks[0].Took += time.Second
@@ -42,10 +45,11 @@ func TestShortOfCPU(t *testing.T) {
 		"a low quota":                     {cpuSecond{throttled: 9, waited: 700 * ms, runs: 900}, "cpu", "0.5 cores throttled it in 9 of 10"},
 		"it overrules disks and threads":  {cpuSecond{throttled: 9, waited: 700 * ms, runs: 900, slowDisk: true, busyLoop: true}, "cpu", "quota"},
 		"a low quota, and no run delays":  {cpuSecond{throttled: 9, slowDisk: true}, "cpu", "quota"},
-		"occasional throttling":           {cpuSecond{throttled: 3, waited: 260 * ms, runs: 900}, "", ""},
-		"brief throttling in each period": {cpuSecond{throttled: 10, waited: 50 * ms, runs: 900}, "", ""},
+		"occasional throttling":           {cpuSecond{throttled: 3, waited: 450 * ms, runs: 900}, "", ""},
+		"brief throttling in each period": {cpuSecond{throttled: 10, waited: 300 * ms, runs: 900}, "", ""},
 		"a slow disk under a quota":       {cpuSecond{throttled: 2, waited: 100 * ms, runs: 900, slowDisk: true}, "disk", "syncing"},
-		"busy cores with short waits":     {cpuSecond{waited: 700 * ms, runs: 900}, "", ""},
+		"busy cores with short waits":     {cpuSecond{waited: 700 * ms, runs: 900, queued: ms}, "", ""},
+		"busy cores that delay requests":  {cpuSecond{waited: 900 * ms, runs: 900, queued: 15 * ms}, "cpu", "for a core 90 %"},
 		"a slow disk beside busy cores":   {cpuSecond{waited: 700 * ms, runs: 900, slowDisk: true}, "disk", "syncing"},
 		"busy cores with long waits":      {cpuSecond{waited: 700 * ms, runs: 30, slowDisk: true}, "cpu", "for a core 70 %"},
 		"a loop that lacks a core":        {cpuSecond{waited: 700 * ms, runs: 900, busyLoop: true}, "cpu", "for a core 70 %"},
