@@ -243,18 +243,18 @@ tests:
   - name: a lack of CPU overrules a slow disk, unless it is rare
     interval: 1m
     input_series:
-      - {series: 'kserver_broker_saturated{job="kserver", instance="starved", resource="cpu"}', values: '1x30'}
-      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="starved", dir="/d", le="0.524288"}', values: '0+100x30'}
-      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="starved", dir="/d", le="+Inf"}', values: '0+100x30'}
-      - {series: 'kserver_broker_saturated{job="kserver", instance="slow", resource="cpu"}', values: '0x10 1 0x10 1 0x10'}
-      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="slow", dir="/d", le="0.524288"}', values: '0+100x30'}
-      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="slow", dir="/d", le="+Inf"}', values: '0+100x30'}
+      - {series: 'kserver_broker_saturated{job="kserver", instance="a", resource="cpu"}', values: '1x30'}
+      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.524288"}', values: '0+100x30'}
+      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="+Inf"}', values: '0+100x30'}
+      - {series: 'kserver_broker_saturated{job="kserver", instance="b", resource="cpu"}', values: '0x10 1 0x10 1 0x10'}
+      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="b", dir="/d", le="0.524288"}', values: '0+100x30'}
+      - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="b", dir="/d", le="+Inf"}', values: '0+100x30'}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples:
-          - {labels: '{alertname="KserverShortOfCPU", instance="starved"}', value: 1}
-          - {labels: '{alertname="KserverSlowDisk", instance="slow"}', value: 1}
+          - {labels: '{alertname="KserverShortOfCPU", instance="a"}', value: 1}
+          - {labels: '{alertname="KserverSlowDisk", instance="b"}', value: 1}
 
   - name: expiry and limits
     interval: 1m

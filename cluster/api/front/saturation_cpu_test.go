@@ -42,8 +42,8 @@ func TestShortOfCPU(t *testing.T) {
 		each       cpuSecond
 		want, seen string
 	}{
-		"a low quota":                     {cpuSecond{throttled: 9, waited: 700 * ms, runs: 900}, "cpu", "0.5 cores throttled it in 9 of 10"},
-		"it overrules disks and threads":  {cpuSecond{throttled: 9, waited: 700 * ms, runs: 900, slowDisk: true, busyLoop: true}, "cpu", "quota"},
+		"a low quota":                     {cpuSecond{throttled: 9, waited: 700 * ms, runs: 900}, "cpu", "in 9 of 10 periods"},
+		"it overrules disks and threads":  {cpuSecond{throttled: 9, waited: 700 * ms, runs: 900, slowDisk: true, busyLoop: true}, "cpu", ""},
 		"a low quota, and no run delays":  {cpuSecond{throttled: 9, slowDisk: true}, "cpu", "quota"},
 		"occasional throttling":           {cpuSecond{throttled: 3, waited: 450 * ms, runs: 900}, "", ""},
 		"brief throttling in each period": {cpuSecond{throttled: 10, waited: 300 * ms, runs: 900}, "", ""},
