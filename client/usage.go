@@ -110,6 +110,16 @@ func (u Usage) Unchecked() (clauses []string) {
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		clauses = append(clauses, fmt.Sprintf("slowness on broker %s: %s", strings.Join(byReason[reason], ", "), reason))
 	}
+	var unknownCPU []string
+	for _, b := range u.Brokers {
+		if b.CPU == nil {
+			unknownCPU = append(unknownCPU, fmt.Sprint(b.Broker))
+		}
+	}
+	if len(unknownCPU) > 0 {
+		clauses = append(clauses, fmt.Sprintf("a lack of CPU on broker %s, which would look like a slow disk: "+
+			"its release or its kernel does not report that", strings.Join(unknownCPU, ", ")))
+	}
 	return clauses
 }
 
@@ -155,6 +165,7 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 		sum.Requests += r.Requests
 		sum.Errors += r.Errors
 		sum.Throttled += r.Throttled
+		sum.Batches = sum.Batches.Plus(r.Batches)
 		if names := software[key]; r.Software != "" && len(names) <= maxSoftware && !slices.Contains(names, r.Software) {
 			software[key] = append(names, r.Software)
 			if names = slices.Sorted(slices.Values(software[key])); len(names) > maxSoftware {
@@ -170,6 +181,22 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 			cmp.Compare(a.User, b.User), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Topic, b.Topic))
 	})
 	return rows
+}
+
+// TopBatches is like Top, for a Usage of operations.ViewBatches. Without "topic" in by, it adds up the topics.
+func (u Usage) TopBatches(by []string, order string) []operations.UsageRow {
+	if !slices.Contains(by, "topic") {
+		u.Rows = slices.Clone(u.Rows)
+		for i := range u.Rows {
+			u.Rows[i].Topic = ""
+		}
+	}
+	return u.Top(by, order)
+}
+
+// LingerAdvice names the producers that would gain most from a higher linger.ms, in a Usage of operations.ViewBatches.
+func (u Usage) LingerAdvice() []string {
+	return health.AdviseLinger(u.Top([]string{"user", "client-id", "topic"}, "in"))
 }
 
 // TopPartitions returns the partitions sorted by one of the UsageOrders that count bytes, the largest first.
