@@ -289,19 +289,42 @@ func (c *checks) assignment(image *metadata.MetadataImage, name partition, p *me
 // election checks that a partition that needs a new leader gets one. The controller may elect the
 // leader in a separate metadata change, but must not keep making other changes first.
 func (c *checks) election(t *metadata.Topic, index int) {
-	const pause, mostChanges = 500 * time.Millisecond, 2
-	known := c.logOf(t, index)
-	switch reason := needsElection(c.newest, t, index); {
-	case reason == "":
-		known.passedOver = 0
-	case known.passedOver > 0 &&
-		(reason == uncleanEnabled && !c.allSteady(known.state) || c.mayCompare(known.state) || c.inGrace(known.state)):
-		known.passedOver = 1 // the controller waits for their log ends
-	case known.passedOver == 0 || c.w.elapsed()-known.passedOverAt >= pause:
-		if known.passedOver++; known.passedOver > mostChanges {
-			c.w.failf("%s-%d: no leader is elected, although %s: %+v", t.Name, index, reason, known.state)
-		}
-		known.passedOverAt = c.w.elapsed()
+	known, reason := c.logOf(t, index), needsElection(c.newest, t, index)
+	if reason == "" {
+		known.passedOver, known.unexcused = missedElections{}, missedElections{}
+		return
+	}
+	p, now := known.state, c.w.elapsed()
+	someUnsteady := !c.allSteady(p) // a replica has only just returned, or cannot send heartbeats
+	awaitsLogEnds := c.mayCompare(p) || (someUnsteady && (reason == uncleanEnabled || c.lacksELRMember(p)))
+	// A new controller does not know when a broker returned, and counts from its own election.
+	inNewGrace := c.lacksELRMember(p) && now-c.electedAt < evidence.StartGrace
+	known.passedOver.add(now, awaitsLogEnds || inNewGrace)
+	known.unexcused.add(now, awaitsLogEnds)
+	if known.passedOver.count > maxMissedElections {
+		c.w.failf("%s-%d: no leader is elected, although %s: %+v", t.Name, index, reason, p)
+	}
+	if known.unexcused.count > maxMissedElections {
+		c.w.excuse(graceRestarted)
+	}
+}
+
+// missedElections counts the metadata changes that leave a partition without the leader that it needs.
+type missedElections struct {
+	count int
+	at    time.Duration // of the last change that has counted
+}
+
+const maxMissedElections = 2
+
+// add counts a change, unless it closely follows the last one. While the controller may wait, the count stays at 1.
+func (m *missedElections) add(now time.Duration, mayWait bool) {
+	const pause = 500 * time.Millisecond
+	switch {
+	case m.count > 0 && mayWait:
+		m.count = 1
+	case m.count == 0 || now-m.at >= pause:
+		m.count, m.at = m.count+1, now
 	}
 }
 
@@ -320,11 +343,11 @@ func (c *checks) mayCompare(p *metadata.Partition) bool {
 	return p.Leader == metadata.NoLeader && asked > 1 && crashed && (starts || !c.allSteady(p))
 }
 
-// inGrace reports whether a member of the ELR is down, and another has only just returned or cannot send heartbeats.
-// A new controller does not know when a broker returned, and counts from its own election.
-func (c *checks) inGrace(p *metadata.Partition) bool {
+// lacksELRMember reports whether a partition has no leader, and a member of its ELR is down. The controller waits for that
+// member during a grace period.
+func (c *checks) lacksELRMember(p *metadata.Partition) bool {
 	up := idset.Select(p.ELR, func(id int32) bool { return available(c.newest, p, id) })
-	return p.Leader == metadata.NoLeader && len(up) < len(p.ELR) && (!c.allSteady(p) || c.w.elapsed()-c.electedAt < evidence.StartGrace)
+	return p.Leader == metadata.NoLeader && len(up) < len(p.ELR)
 }
 
 const uncleanEnabled = "unclean elections are enabled"

@@ -142,6 +142,7 @@ func (l *committedLog) beginsAfter(batches []recordbatch.Batch) bool {
 // leftovers is met when no broker keeps files of a partition besides its replica. It may keep those of a topic that
 // no longer exists, and those that may have records which the partition has lost.
 func (w *world) leftovers() string {
+	unproven := false
 	for _, m := range w.withRole(brokerRole) {
 		for _, dir := range m.replicaDirs() {
 			name, _ := replicaIn(dir)
@@ -149,21 +150,44 @@ func (w *world) leftovers() string {
 			if known == nil || known.lost || known.givenUp || known.flipped != nil || w.quorumRecovered {
 				continue
 			}
-			// A leader without a record from a stray's epochs is no evidence against its uncommitted records. Nor is one after an
-			// election that the controller could not prove clean, even if that has lost nothing.
-			t, _ := w.checks.newest.Topic(name.topic)
-			unproven := w.checks.newest.UncleanSince(metadata.PartitionID{TopicID: t.ID, Index: name.index}, -1)
-			if strings.HasSuffix(dir, "-stray") && (known.end() == 0 || known.beginsAfter(m.batchesIn(dir)) || unproven) {
+			// A leader without a record from a stray's epochs is no evidence against its uncommitted records.
+			isStray := strings.HasSuffix(dir, "-stray")
+			if isStray && (known.end() == 0 || known.beginsAfter(m.batchesIn(dir))) {
 				continue
 			}
+			t, _ := w.checks.newest.Topic(name.topic)
 			id, _ := vfs.ReadFile(m.disk, path.Join(dir, "partition.metadata"), 1<<10) // empty if it is missing
 			current := slices.Contains(known.state.Replicas, m.id) && path.Base(dir) == name.String()
-			if !current && bytes.Contains(id, []byte(t.ID.String())) {
+			if current || !bytes.Contains(id, []byte(t.ID.String())) {
+				continue
+			}
+			if !isStray || !m.hasUnprovenTail(dir, metadata.PartitionID{TopicID: t.ID, Index: name.index}, known) {
 				return fmt.Sprintf("node %d has %s: %+v", m.id, dir, *known.state)
 			}
+			unproven = true
 		}
 	}
+	if unproven {
+		w.excuse(strayUnproven)
+	}
 	return ""
+}
+
+// hasUnprovenTail reports whether a stray log ends in records that the leader may lack, and an election after their epoch is
+// noted as unclean. The broker then cannot know that they were never committed, even if that election has lost nothing.
+func (m *machine) hasUnprovenTail(dir string, id metadata.PartitionID, known *committedLog) bool {
+	batches, lastEpoch, tornBytes := m.batchesIn(dir), int32(-1), int64(0)
+	for _, file := range m.segmentsIn(dir) {
+		info, err := m.disk.Stat(file)
+		m.w.must(err)
+		tornBytes += info.Size
+	}
+	for _, b := range batches {
+		lastEpoch, tornBytes = b.PartitionLeaderEpoch(), tornBytes-int64(len(b))
+	}
+	// A leader that has copied a compacted log may not know the stray's last epoch.
+	leaderMayLack := len(batches) > 0 && (known.compacted || !known.has(batches[len(batches)-1]))
+	return (tornBytes > 0 || leaderMayLack) && m.w.checks.newest.UncleanSince(id, lastEpoch)
 }
 
 // replicaDirs lists the directories on the node's working disks for which replicaIn is true.

@@ -115,6 +115,13 @@
 // crash and restart. No replica may remove a record early, no group may lose its offsets, and what is due
 // must expire on all other nodes.
 //
+// # Excuses
+//
+// Some checks accept a case that would fail them, for a stated reason. excuses.go lists those that must stay uncommon,
+// each with the largest share of the histories that may need it. An excuse counts once in a history, and only if the
+// check passes for no other reason. TestSeeds and TestLinks print the counts, and fail if an excuse exceeds its share by
+// more than three histories. When you relax a check, add an excuse.
+//
 // # Running it
 //
 // A failure of TestSeeds prints the command that replays its seed. It gives every fourth seed incidents,

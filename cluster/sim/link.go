@@ -281,6 +281,9 @@ func (l *clusterLink) copyAgain() {
 		topic, exists := l.image.Topic(m.Topic)
 		doubtful := exists && slices.ContainsFunc(l.image.MirrorHistories(topic), metadata.MirrorHistory.MayReviveKeys)
 		if (l.stopped(m.Topic) || doubtful) && l.stateOf(m.Topic) == operations.Mirroring {
+			if !l.stopped(m.Topic) {
+				l.target.excuse(keysInDoubt)
+			}
 			l.target.call(l.target.operator.anyNode(), clientPort, deleteTopics(m.Topic))
 			l.target.counts.Faults["second copy"]++
 		}

@@ -183,8 +183,14 @@ func (l *clusterLink) checkBatch(m *mirrorLog, b recordbatch.Batch, next int64) 
 
 // checkGap checks that a mirror skips only deleted records, and only in its first copy or with the operator's consent.
 func (l *clusterLink) checkGap(m *mirrorLog, from, to int64) {
-	firstCopy := m.history.CaughtUp == 0 || to <= m.history.OvertakenAt // a skip may be committed after its leader has caught up
-	if m.name.topic != trimmedTopic || to > l.trimmed || from > 0 && !firstCopy && l.settings.SkipDeleted == nil {
+	deleted := m.name.topic == trimmedTopic && to <= l.trimmed
+	switch {
+	case deleted && (from == 0 || l.settings.SkipDeleted != nil):
+	case deleted && m.history.CaughtUp == 0:
+		l.target.excuse(firstCopySkips)
+	case deleted && to <= m.history.OvertakenAt:
+		l.target.excuse(skipIsLate)
+	default:
 		l.target.failf("%s: the mirror skips offsets %d to %d", m.name, from, to-1)
 	}
 }
@@ -218,7 +224,11 @@ func (l *clusterLink) checkOffsets(b recordbatch.Batch) {
 			l.target.failf("group %q gets offset %d, which it has not committed at the source", key.Group, value.Offset)
 		default:
 			for i, end := range l.writtenBefore[value.Offset] {
-				if m := l.mirrorOf(steadyPartitions[i]); m.own.end() < end && l.excused[m.name] < end {
+				switch m := l.mirrorOf(steadyPartitions[i]); {
+				case m.own.end() >= end:
+				case l.excused[m.name] >= end:
+					l.target.excuse(mirrorStalled)
+				default:
 					l.target.failf("group %q gets offset %d, but %s lacks the older offsets from %d",
 						key.Group, value.Offset, m.name, m.own.end())
 				}
@@ -333,8 +343,11 @@ func (l *clusterLink) checkPromoted() {
 
 // checkStep checks a partition that has just taken a step of its promotion.
 func (l *clusterLink) checkStep(m *mirrorLog) {
-	if m.state == operations.MirrorSealing && m.cut != m.own.end() && !m.own.lost { // the checks do not follow a log after a loss
-		l.target.failf("%s: the cut is at offset %d, but the mirror ends at %d", m.name, m.cut, m.own.end())
+	if m.state == operations.MirrorSealing && m.cut != m.own.end() {
+		if !m.own.lost { // the checks do not follow a log after a loss
+			l.target.failf("%s: the cut is at offset %d, but the mirror ends at %d", m.name, m.cut, m.own.end())
+		}
+		l.target.excuse(cutAfterLoss)
 	}
 	open := map[int64]bool{}
 	for _, b := range m.own.batches {

@@ -29,7 +29,8 @@ const firstVisitor = 10_000
 // newNeighbor returns a second world with the same clock and randomness.
 func (w *world) newNeighbor() *world {
 	n := newWorld(w.cfg)
-	n.clock, n.rand, n.counts.Faults, n.transactors = w.clock, w.rand, w.counts.Faults, firstClient
+	n.clock, n.rand, n.transactors = w.clock, w.rand, firstClient
+	n.counts.Faults, n.counts.Excuses = w.counts.Faults, w.counts.Excuses
 	w.site, n.site = site{other: n, label: "A: "}, site{other: w, label: "B: ", clientShift: firstClient}
 	return n
 }

@@ -43,9 +43,9 @@ type committedLog struct {
 	// brokers on which a byte of it has flipped. Only histories with incidents record them.
 	pinned  [][]int32
 	flipped []int32
-	// passedOver counts the metadata changes that left the partition without a leader it needs.
-	passedOver   int
-	passedOverAt time.Duration
+	// passedOver counts the metadata changes that left the partition without a leader it needs. unexcused does the same
+	// without the excuse graceRestarted.
+	passedOver, unexcused missedElections
 }
 
 func (l *committedLog) end() int64 {

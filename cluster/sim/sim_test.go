@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -87,7 +88,11 @@ func TestSeeds(t *testing.T) {
 
 // histories simulates seeds on all processors, and returns the sum of their counts.
 func histories(t *testing.T, count uint64, config func(seed uint64) Config) Counts {
-	reports := make(chan Report)
+	type result struct {
+		seed uint64
+		Report
+	}
+	reports := make(chan result)
 	var next atomic.Uint64
 	var all sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
@@ -101,7 +106,7 @@ func histories(t *testing.T, count uint64, config func(seed uint64) Config) Coun
 				if r.Err != nil {
 					r.Err = fmt.Errorf("%w\nto repeat it: %s", r.Err, repeatCommand(t.Name(), cfg.Seed))
 				}
-				reports <- r
+				reports <- result{cfg.Seed, r}
 			}
 		})
 	}
@@ -109,15 +114,33 @@ func histories(t *testing.T, count uint64, config func(seed uint64) Config) Coun
 		all.Wait()
 		close(reports)
 	}()
-	sum := Counts{Faults: map[string]int{}}
+	sum, excused := Counts{Faults: map[string]int{}, Excuses: map[string]int{}}, map[string][]uint64{}
 	for r := range reports {
 		if r.Err != nil {
 			t.Error(r.Err)
 		}
 		sum.add(&r.Counts)
+		for name := range r.Excuses {
+			excused[name] = append(excused[name], r.seed)
+		}
 	}
 	t.Logf("%d seeds: %+v", count, sum)
+	checkExcuses(t, int(count), excused)
 	return sum
+}
+
+// checkExcuses prints how many of n histories needed each excuse, and fails if one is common. excused holds their seeds, by excuse.
+func checkExcuses(t *testing.T, n int, excused map[string][]uint64) {
+	var counts []string
+	for _, e := range excuses {
+		needed := slices.Sorted(slices.Values(excused[e.name]))
+		counts = append(counts, fmt.Sprintf("%s %d (limit %d)", e.name, len(needed), e.limit(n)))
+		if len(needed) > e.limit(n) {
+			t.Errorf("the excuse %q is common: in %d of %d histories, %s\nthe seeds are %v; to repeat one: %s",
+				e.name, len(needed), n, e.reason, needed, repeatCommand(t.Name(), needed[0]))
+		}
+	}
+	t.Logf("COUNTS: excuses in %d histories: %s", n, strings.Join(counts, ", "))
 }
 
 // add adds the counts of another history.
@@ -126,6 +149,9 @@ func (c *Counts) add(o *Counts) {
 	c.Elections += o.Elections
 	for name, n := range o.Faults {
 		c.Faults[name] += n
+	}
+	for name, n := range o.Excuses {
+		c.Excuses[name] += n
 	}
 	c.Pauses += o.Pauses
 	c.Acked += o.Acked

@@ -48,6 +48,8 @@ type Counts struct {
 	Events, Elections int
 	// Faults counts the injected faults, by name.
 	Faults map[string]int
+	// Excuses counts the histories that needed each excuse, by name.
+	Excuses map[string]int
 	// Pauses counts the operations that stopped between two steps while other events ran.
 	Pauses int
 	// Acked counts the values acknowledged with acks=all. Read counts the values read, once per reader.
@@ -133,7 +135,7 @@ func newWorld(cfg Config) *world {
 	w.clock = clock.NewManual(w.began)
 	w.net = peertest.NewNetwork(w, cfg.Seed)
 	w.shared, w.streamed = map[int32]*shared{}, map[partition]stored{}
-	w.checks, w.counts.Faults = newChecks(w), map[string]int{}
+	w.checks, w.counts.Faults, w.counts.Excuses = newChecks(w), map[string]int{}, map[string]int{}
 	w.history = history{w, map[partition]*partitionHistory{}, map[int64]bool{}}
 	return w
 }
