@@ -126,5 +126,6 @@
 //
 // A failure of TestSeeds prints the command that replays its seed. It gives every fourth seed incidents,
 // or all with -sim.incidents. TestLinks runs the histories with links. TestPlanted, with the build tag
-// invariants, checks that the simulation finds the bugs that are listed in internal/planted.
+// invariants, checks that the simulation finds the bugs that are listed in internal/planted. A bug
+// that random faults rarely show has a scripted story (stories_test.go); the others have a stored seed.
 package sim

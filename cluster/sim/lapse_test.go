@@ -60,10 +60,10 @@ func TestOnlyALongLapseIsLogged(t *testing.T) {
 	t.Parallel()
 	for want, story := range []func(*world, *machine){func(w *world, _ *machine) { w.controller().die(false) }, killOthers} {
 		var log bytes.Buffer
-		r := simulateStory(Config{Log: &log}, threeCombined, func(w *world, leader *machine) {
+		r := simulate(Config{Log: &log}, withLeader(threeCombined, func(w *world, leader *machine) {
 			story(w, leader)
 			w.run(10*time.Second, nil)
-		})
+		}))
 		if n := strings.Count(log.String(), "lease has lapsed"); r.Err != nil || n != want {
 			t.Errorf("%d warnings, want %d: %v", n, want, r.Err)
 		}

@@ -29,14 +29,15 @@ func runStory(t *testing.T, roles []role, story func(w *world, leader *machine))
 		if testing.Verbose() && *seeds == 1 && seed == *first {
 			cfg.Log = os.Stdout
 		}
-		if r := simulateStory(cfg, roles, story); r.Err != nil {
+		if r := simulate(cfg, withLeader(roles, story)); r.Err != nil {
 			t.Errorf("%v: %v", roles, r.Err)
 		}
 	}
 }
 
-func simulateStory(cfg Config, roles []role, story func(w *world, leader *machine)) Report {
-	return simulate(cfg, func(w *world) {
+// withLeader returns a history that starts a cluster with writes, and then runs a story.
+func withLeader(roles []role, story func(w *world, leader *machine)) func(*world) {
+	return func(w *world) {
 		s := plainShape(3)
 		s.Roles, s.Timeouts, w.pace = roles, []timeouts{defaultTimeouts}, 100*time.Millisecond
 		s.Timeouts[0].ReplicaLag = kafkaTimeouts.ReplicaLag
@@ -45,7 +46,7 @@ func simulateStory(cfg Config, roles []role, story func(w *world, leader *machin
 		w.produce(watched, true)
 		w.run(time.Second+w.upTo(time.Second), nil)
 		story(w, w.machine(w.watchedState().Leader))
-	})
+	}
 }
 
 func (w *world) watchedState() *metadata.Partition { return w.checks.logNamed(watched).state }
@@ -203,14 +204,16 @@ func TestOptionalHandoverIsGivenUp(t *testing.T) {
 
 func TestShutdownPassesOverLaggingFollower(t *testing.T) {
 	t.Parallel()
-	runStory(t, dedicated, func(w *world, leader *machine) {
-		w.keepsAcksOne(func() {
-			w.cutFrom(leader, []*machine{w.machine(successor(w.watchedState(), leader.id))})
-			w.run(time.Second, nil)
-			leader.leave()
-			w.awaitSuccessor(leader, 6*time.Second)
-			w.heal()
-		})
+	runStory(t, dedicated, stopWithLaggingFollower)
+}
+
+func stopWithLaggingFollower(w *world, leader *machine) {
+	w.keepsAcksOne(func() {
+		w.cutFrom(leader, []*machine{w.machine(successor(w.watchedState(), leader.id))})
+		w.run(time.Second, nil)
+		leader.leave()
+		w.awaitSuccessor(leader, 6*time.Second)
+		w.heal()
 	})
 }
 

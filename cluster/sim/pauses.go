@@ -12,8 +12,9 @@ import (
 // node. The node calls life.yield between two steps. Executors run their functions in coroutines, so one
 // can stop there while the simulation continues. Only one coroutine runs at a time.
 type pauses struct {
+	// before returns how long a node pauses before a step, or 0. It is nil if the history has no pauses.
+	before func(node int32, step string) time.Duration
 	// rand is separate from the world's, so that a history without a pause does not depend on where nodes yield.
-	// It is nil if the history has no pauses.
 	rand    *rand.Rand
 	reached map[string]int // how often each kind of step has yielded
 	idle    *coroutine
@@ -23,13 +24,13 @@ type pauses struct {
 // allowPauses gives every second history pauses.
 func (w *world) allowPauses() {
 	if r := rand.New(rand.NewPCG(w.cfg.Seed, 2)); r.IntN(2) == 0 {
-		w.pauses = pauses{rand: r, reached: map[string]int{}}
+		w.pauses = pauses{before: w.pauses.draw, rand: r, reached: map[string]int{}}
 	}
 }
 
 // draw returns how long an operation pauses before a step, or 0. The chance falls each time that a kind of
 // step is reached, so that the rare steps are interrupted about as often as the frequent ones.
-func (p *pauses) draw(step string) time.Duration {
+func (p *pauses) draw(_ int32, step string) time.Duration {
 	const often = 8 // for this many times, the chance is above a half
 	if p.reached[step]++; p.rand.IntN(often+p.reached[step]) >= often {
 		return 0
@@ -44,7 +45,7 @@ func (l *life) yield(step string) {
 	if e == nil || e.task == nil || w.healing || w.settled {
 		return
 	}
-	if d := w.pauses.draw(step); d > 0 {
+	if d := w.pauses.before(l.node, step); d > 0 {
 		w.note("node %d pauses for %v before %s", l.node, d, step)
 		w.counts.Pauses++
 		if until := l.stall(d); until.After(e.blocked) {
@@ -59,7 +60,7 @@ func (e *executor) call() {
 	p := &e.life.w.pauses
 	if e.task == nil {
 		f := e.posted[0]
-		if e.posted = e.posted[1:]; p.rand == nil {
+		if e.posted = e.posted[1:]; p.before == nil {
 			f()
 			return
 		}

@@ -21,28 +21,19 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.LeaverNotAwaited:   14,
 	planted.DivergenceIgnored:  6,
 	planted.CutToWatermark:     3,
-	planted.LatestTooEarly:     227,
 	planted.FetchesUnsynced:    4,
 	planted.JoinerNotAwaited:   11,
 	planted.AnyoneJoins:        5,
-	planted.LateFollower:       1350,
-	planted.DrainNotAwaited:    59,
-	planted.RoundsUnordered:    540,
 	planted.AnyoneLeads:        3,
 	planted.FencedLeads:        1,
 	planted.LeaderEpochKept:    1,
 	planted.MetadataUnsynced:   3,
 	planted.EmptyDiskVotes:     16,
-	planted.CutLogVotes:        58,
 	planted.MoveDropsFirst:     6,
 	planted.MarkersNotAwaited:  34,
-	planted.AnsweredTooSoon:    72,
-	planted.MarkersOnce:        56,
 	planted.DecisionForgotten:  9,
 	planted.OffsetsAtOnce:      6,
 	planted.TaskTwice:          9,
-	planted.ManifestUnfenced:   90,
-	planted.UploadTrusted:      39,
 	planted.AbortsNotUploaded:  2,
 	planted.ChunkTrusted:       2,
 	planted.PointSplitsCommit:  5,
@@ -64,11 +55,7 @@ func TestPlanted(t *testing.T) {
 			continue
 		}
 		from := cmp.Or(*first, storedSeeds[b])
-		h := plantedHistory{seed: from, tiered: b >= planted.DeletedBeforeUpload, points: b >= planted.PointNotHeld}
-		h.pause = b == planted.LeaseIgnored // few random faults outlast the session of a leader that takes acks=1
-		if b >= planted.MirrorRewindsClients {
-			h = plantedHistory{seed: from, linked: true}
-		}
+		h := historyFor(b, from)
 		found := h.run(b)
 		for found == nil && h.seed+1 < from+*catchBy {
 			h.seed++
@@ -95,7 +82,18 @@ func TestPlanted(t *testing.T) {
 type plantedHistory struct {
 	seed           uint64
 	tiered, linked bool
-	pause, points  bool // a story replaces the random faults: pauseLeader or busyPoints
+	// storyOf is the bug whose story replaces the random faults, or planted.None.
+	storyOf planted.Bug
+}
+
+func historyFor(b planted.Bug, seed uint64) plantedHistory {
+	switch {
+	case stories[b] != nil:
+		return plantedHistory{seed: seed, storyOf: b}
+	case b >= planted.MirrorRewindsClients:
+		return plantedHistory{seed: seed, linked: true}
+	}
+	return plantedHistory{seed: seed, tiered: b >= planted.DeletedBeforeUpload}
 }
 
 // run simulates the history with a bug, and returns what the checks have found.
@@ -103,11 +101,8 @@ func (h plantedHistory) run(b planted.Bug) error {
 	planted.Plant(b)
 	defer planted.Plant(planted.None)
 	cfg := Config{Seed: h.seed, Faults: *wrong, Tiered: h.tiered, Linked: h.linked}
-	switch {
-	case h.pause:
-		return simulateStory(cfg, dedicated, pauseLeader).Err
-	case h.points:
-		return simulate(cfg, busyPoints).Err
+	if story := stories[h.storyOf]; story != nil {
+		return simulate(cfg, story).Err
 	}
 	return Run(cfg).Err
 }

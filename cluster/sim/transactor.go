@@ -49,12 +49,13 @@ type transactor struct {
 	maybe  map[int64]bool
 }
 
-func (w *world) transact(topic string, old bool) {
+func (w *world) transact(topic string, old bool) *transactor {
 	c := w.newClient("transactional producer")
 	c.writes = true
 	t := &transactor{client: c, id: transactionalID(w.transactors), topic: topic, old: old, maybe: map[int64]bool{}}
 	w.transactors++
 	t.begin()
+	return t
 }
 
 // to sends a request to a coordinator. The request is built immediately, because the client may
