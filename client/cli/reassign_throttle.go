@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
-	"kserver/internal/usage"
+	"kserver/internal/size"
 )
 
 // moveRateKey limits the moves on a kserver broker that have no rate of their own. Kafka has no such key: it
@@ -36,8 +36,8 @@ const (
 type byteRate int64
 
 func (r *byteRate) Set(text string) error {
-	n, err := usage.ParseSize(strings.TrimSuffix(text, "/s"))
-	if errors.Is(err, usage.ErrComma) {
+	n, err := size.Parse(strings.TrimSuffix(text, "/s"))
+	if errors.Is(err, size.ErrComma) {
 		return err
 	}
 	if err != nil || n < minThrottle || n > math.MaxInt64 {

@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
 
-	"kserver/internal/usage"
+	"kserver/internal/size"
 )
 
 // bytesFlag is a size in bytes with an optional unit: 1024, 16KiB, 1MB. It fits the protocol's sizes.
@@ -37,7 +37,7 @@ type largeBytesFlag uint64
 func (b *largeBytesFlag) String() string { return exactSize(uint64(*b)) }
 func (b *largeBytesFlag) Type() string   { return "size" }
 func (b *largeBytesFlag) Set(s string) error {
-	n, err := usage.ParseSize(s)
+	n, err := size.Parse(s)
 	*b = largeBytesFlag(n)
 	return err
 }
@@ -45,7 +45,7 @@ func (b *largeBytesFlag) Set(s string) error {
 // exactSize formats a size with a unit, unless that would round it.
 func exactSize(n uint64) string {
 	text := humanize.IBytes(n)
-	if again, _ := usage.ParseSize(text); again != n {
+	if again, _ := size.Parse(text); again != n {
 		return fmt.Sprint(n, " B")
 	}
 	return text
@@ -71,8 +71,8 @@ func (r *rateFlag) String() string {
 
 func (r *rateFlag) Set(s string) error {
 	s = strings.TrimSuffix(strings.TrimSpace(s), "/s")
-	switch n, err := usage.ParseSize(s); {
-	case errors.Is(err, usage.ErrComma):
+	switch n, err := size.Parse(s); {
+	case errors.Is(err, size.ErrComma):
 		return err
 	case err == nil && strings.HasSuffix(s, "B") && n > 0: // "Mb" would mean bits
 		*r = rateFlag{float64(n), true}

@@ -276,7 +276,7 @@ var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
 	"internal/retention", "internal/dialect",
-	"internal/serial", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
+	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
 // clients are the packages that may use clientLibraries outside tests.
