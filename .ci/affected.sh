@@ -19,6 +19,11 @@ declare -A step_packages=(
 	[protocol-fuzz]='^kserver/cluster$'
 )
 
+# Without a known change, as in a fresh clone, the default run adds these steps, and races these packages. They exercise most of the
+# broker's code, and the run then takes at most 45 minutes on two slow cores with empty caches.
+basic_steps=(race race-core simulation planted protocol-fuzz javascript selftest workflow)
+basic_packages='./cluster ./engine'
+
 # A change to one of these files adds every step.
 common_paths='^(go\.(mod|sum)|\.ci/(run|steps\.sh|affected\.sh))$'
 # The interop tests share their helpers and clients.
@@ -46,6 +51,7 @@ $first_copy_paths"
 ^(schema|web/registry|interop/registry|cmd/kserver/internal/gate)/
 ^(client/schemas/|cluster/schema|cmd/kserver/http|web/[^/]*\$)"
 	[selftest]='^\.ci/'
+	[workflow]='^\.github/'
 	[javascript]='^web/console/(browser|static)/'
 	# The tests of links with real brokers are in cmd/kserver.
 	[race-core]="^(engine|cluster/(replica|link))/|^$core_packages/[^/]*\.go\$"
@@ -150,13 +156,14 @@ mentioned() {
 }
 
 # choose_steps sets $affected, sets $edited to the packages whose own Go files have changed, and sets $chosen to those of
-# chosen_steps that the change affects. Without a known base it chooses everything.
+# chosen_steps that the change affects. Without a known base it chooses the basic steps and packages.
 # That includes a fresh clone: it equals its upstream, so nothing says where the change under test begins.
 choose_steps() {
 	local base changed name
 	chosen=("${chosen_steps[@]}")
 	if ! base=$(known_base) || { [ -z "${CI_BASE:-}" ] && git diff --quiet "$base"; }; then
-		echo "the base of the change is unknown, so every step is chosen; CI_BASE names one"
+		echo "the base of the change is unknown, so only the basic steps are chosen; CI_BASE names one"
+		chosen=("${basic_steps[@]}") affected=$basic_packages
 		return
 	fi
 	changed=$(changed_files "$base")

@@ -39,13 +39,14 @@ commit
 
 always='test interop differential upgrade failover'
 everything="$always migration link tiered registry javascript sweeps simulation planted race helm !fuzz"
-expect 0 "$everything"
+basic="$always race race-core simulation planted javascript !sweeps !migration !link !tiered !helm !fuzz"
+expect 0 "$basic"
 CI_BASE=nothing expect 2 '!test'
 change README.md
-expect 0 "$everything" # main has no upstream
+expect 0 "$basic" # main has no upstream
 CI_BASE=HEAD expect 0 "$always !migration !link !tiered !registry !javascript !sweeps !simulation"
 git checkout -q -b topic
-expect 0 "$everything" # only an untracked file differs
+expect 0 "$basic" # only an untracked file differs
 change schema/schema.go
 expect 0 'registry sweeps race !simulation !planted !tiered'
 change engine/log.go

@@ -3,14 +3,14 @@
 #
 # Each set of build flags compiles the packages again, so a new step should use one of these:
 #
-#   plain     no flags, so it shares the build cache with your own go commands
-#   shipped   static and without paths (ship), so all clones and earlier releases share its packages
+#   shipped   static and without paths, so all clones and earlier releases share its packages; .ci/run makes it the default
 #   checked   shipped, with assertions and planted bugs (checked_test); only the packages above those are compiled again
 #   race      checked, with the race detector (race_test)
 
 staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
 mypy=(mypy==1.18.2 mypy_extensions==1.2.0 pathspec==1.1.1)
 helm=kubernetes-helm=4.2.0
+actionlint=actionlint=1.7.12
 largest_binary=$((64 * 1024 * 1024))
 
 # The giouring back-end uses internals of the runtime, which the linker forbids by default.
@@ -19,8 +19,13 @@ giouring=(-tags giouring -ldflags=-checklinkname=0)
 # The step race leaves out two sets of packages that are slow under the race detector. ./cluster exercises most of their code.
 # race-core runs the first set if one of them has changed. race-rest runs the second: tools, netio, and code on one goroutine.
 # A package of the second set whose own files have changed is raced by the step race too.
-core_packages='(engine|cluster/(replica|control/(controller|quorum))|cmd/kserver)'
+core_packages='(engine|cluster/control/controller|cmd/kserver)'
+one_goroutine='^kserver/cluster/(replica|control/(quorum|balancer/planner))$' # the step sweeps runs their tests with assertions
 rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/checks/(manual|obeyed|rules)|schema/(avro|jsonschema|protobuf))'
+rarely_raced+="|$one_goroutine"
+# These tests repeat steps that other tests race too, and take minutes with the race detector. Only race-rest races them.
+long_tests='BucketLevelsOffInAMonth|MillionClients|OwnChangeTakesSeveralBatches'
+long_tests+='|Crash(AfterEveryOperation|DuringCompaction|DuringMove|WithJournal|WithMixedRounds)' # sweeps runs these with assertions
 
 # files PATTERN... lists the matching files of the working tree that git does not ignore.
 files() {
@@ -42,9 +47,9 @@ in_module() (
 # go_test is "go test" with its usual output. It also records the time of each test for the summary.
 go_test() { go test -json "$@" | python3 "$root/.ci/test_output.py" "$step" "$work/test-times"; }
 
-checked=(-trimpath -tags invariants -vet=off -timeout 30m) # the step vet has vetted the tests
+checked=(-tags invariants -vet=off -timeout 30m) # the step vet has vetted the tests
 
-checked_test() { CGO_ENABLED=0 go_test "${checked[@]}" "$@"; }
+checked_test() { go_test "${checked[@]}" "$@"; }
 
 # idle_test is checked_test for the idle lane, which may get little CPU time until the other lanes have finished.
 idle_test() { checked_test -timeout 4h "$@"; }
@@ -58,15 +63,11 @@ race_test() {
 # affected_among GREP_ARGUMENT... prints the affected packages that grep selects.
 affected_among() { [ -z "$affected" ] || go list $affected | grep -E "$@" || true; }
 
-# race_packages GREP_ARGUMENT... runs race_test on those packages. The planted bugs have their own step.
-race_packages() {
-	local packages
-	packages=$(affected_among "$@")
-	[ -z "$packages" ] || race_test -skip '^TestPlanted' $packages
-}
+# race_packages PACKAGE... runs race_test on the packages, if there are any. The planted bugs have their own step.
+race_packages() { [ $# = 0 ] || race_test -skip "^Test(Planted.*|$long_tests)\$" "$@"; }
 
 # ship FILE builds kserver as a release does: one static file without symbols.
-ship() { CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o "$1" ./cmd/kserver; }
+ship() { go build -ldflags '-s -w' -o "$1" ./cmd/kserver; }
 
 # lint PACKAGE... runs staticcheck, which spends much of its time collecting garbage by default.
 lint() { GOGC=400 go run "$staticcheck" "$@"; }
@@ -161,12 +162,8 @@ step_python() {
 	"$work/venv/bin/mypy" --strict --cache-dir "$work/mypy" .ci/*.py bench/incidents/clients/*.py
 }
 
-step_build() {
-	local m
-	for m in $(modules); do
-		in_module "$m" go build -o /dev/null ./... # without -o, a module with one program would leave it in the tree
-	done
-}
+# Compiles what the lanes share. The step vet checks the other modules.
+step_build() { go build ./...; }
 
 step_binary() {
 	ship "$work/kserver"
@@ -276,12 +273,17 @@ step_link() {
 # The type check of the console's JavaScript and of its browser tests.
 step_javascript() { web/console/browser/run.sh --types; }
 
-# The affected packages that have sweeps, with all their cases. The steps planted and simulation run the tests that it skips.
+# The sweeps of the affected packages, with all their cases, and all tests of those on one goroutine. The steps planted and simulation
+# run the tests that it skips.
 step_sweeps() {
-	local packages
-	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*testkit\/sweep/ { print $1 }')
+	local package tests status=0
 	echo "to repeat a test: FULL_SWEEPS=1 go test -tags invariants -run TEST PACKAGE"
-	[ -z "$packages" ] || FULL_SWEEPS=1 checked_test -skip '^Test(Planted|Seeds$|Links$)' $packages
+	for package in $(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*testkit\/sweep[] ]/ { print $1 }'); do
+		tests=.
+		[[ $package =~ $one_goroutine ]] || tests=$(go run ./internal/testkit/sweep/list "${package#kserver/}")
+		FULL_SWEEPS=1 checked_test -run "$tests" -skip '^Test(Planted|Seeds$|Links$)' "$package" || status=1
+	done
+	return $status
 }
 
 step_simulation() {
@@ -293,12 +295,10 @@ step_simulation() {
 step_protocol-fuzz() { generate -run '^TestProtocolFuzzing$/^generated$/^.$'; }
 
 step_race() {
-	local packages
-	packages=$({ affected_among -v "$rarely_raced|^kserver/$core_packages\$" && grep -E "$rarely_raced" <<<"$edited"; } || true)
-	[ -z "$packages" ] || race_test -skip '^TestPlanted' $packages
+	race_packages $(affected_among -v "$rarely_raced|^kserver/$core_packages\$") $(grep -E "$rarely_raced" <<<"$edited")
 }
 
-step_race-core() { race_packages "^kserver/$core_packages\$"; }
+step_race-core() { race_packages $(affected_among "^kserver/$core_packages\$"); }
 
 # Real processes on small file systems that fill up or die. It needs root and loop devices.
 step_disks() {
@@ -309,10 +309,9 @@ step_disks() {
 # Checks that the fault tests can fail: each planted bug must be found by one of them.
 step_planted() { idle_test -run '^TestPlanted' ./engine ./cluster/sim; }
 
-# The second io_uring back-end must build, agree with our encoding of every SQE, and pass the tests of netio.
+# The second io_uring back-end must agree with our encoding of every SQE, and pass the tests of netio.
 step_giouring() {
 	go vet -tags giouring ./netio/...
-	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
 	FULL_SWEEPS=1 go test "${giouring[@]}" -parallel 1 ./netio/... # so each test counts its descriptors
 }
 
@@ -371,18 +370,26 @@ step_containers() {
 
 step_selftest() { .ci/selftest.sh; }
 
+# The syntax, the expressions and the scripts of the GitHub workflow.
+step_workflow() {
+	command -v micromamba >/dev/null || { echo "this step installs actionlint from conda-forge, and needs micromamba"; return 1; }
+	micromamba create -y -q -p "$work/actionlint" -c conda-forge "$actionlint" shellcheck
+	PATH=$work/actionlint/bin:$PATH actionlint
+}
+
 # ---- The steps that .ci/run all adds. A step NAME-rest runs what the default step NAME leaves out.
 
-# The last command runs some sweeps in full.
+# The packages and the tests that race and race-core leave out. The last command runs some sweeps in full.
 step_race-rest() {
 	local status=0
-	race_packages "$rarely_raced" || status=1
+	race_packages $(affected_among "$rarely_raced") || status=1
+	race_test -run "^Test($long_tests)\$" ./engine ./cluster/{tier,api/usage,control/controller} || status=1
 	FULL_SWEEPS=1 race_test ./cluster/sim ./netio \
 		-run '^Test(AllDisksHangRepeatedly|ControlledStop|HungDisk|LateMarkers|LostQuorum|MixedAnswers)$' || status=1
 	return $status
 }
 
-# The sweeps that read logs, in the plain build, which reuses ranges as the shipped program does. Then all cases of the tests that
+# The sweeps that read logs, in the shipped build, which reuses ranges. Then all cases of the tests that
 # catch the planted bugs, which must find nothing without one.
 step_sweeps-rest() {
 	export FULL_SWEEPS=1
@@ -495,6 +502,13 @@ step_hostile() {
 		go run ./bench/hostile --binary "$work/kserver" --backend "$backend" --inputs "${HOSTILE_INPUTS:-20000}" \
 			--seed "${HOSTILE_SEED:-1}" --dir "$work"
 	done
+}
+
+# A server with the second io_uring back-end responds like the shipped one.
+step_giouring-rest() {
+	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
+	unset KSERVER_ENDPOINT
+	KSERVER_BINARY="$work/kserver-giouring" KSERVER_IO_BACKEND=io_uring in_module interop go_test -count=1 ./differential
 }
 
 # The other back-end, and a node in a cluster of three.

@@ -1,5 +1,5 @@
 """Turns the events of "go test -json" back into the usual output of "go test", and records the time of each test.
-It also names each test that skips itself, with the reason, and shows the lines that a test logs with "NOTE: ".
+It also names each test that skips itself, with the reason, and shows the lines that a test logs with "NOTE: " or "COUNTS: ".
 
 Usage: go test -json ... | python3 test_output.py STEP TIMES_FILE
 
@@ -12,6 +12,7 @@ import json
 import sys
 
 FRAMING = ("=== RUN", "=== PAUSE", "=== CONT", "=== NAME")
+SHOWN = ("NOTE", "COUNTS")
 # The runtime prints these itself, so they can be attributed to a parallel test that passes.
 CRASHES = ("WARNING: DATA RACE", "panic: ", "fatal error: ")
 
@@ -32,8 +33,9 @@ def main(step: str, times_file: str) -> None:
             print(text, end="")
         elif action == "output" and not text.startswith(FRAMING):
             output[package].setdefault(test, []).append(text)
-            if ": NOTE: " in text:
-                print(f"NOTE\t{package} {test}:", text.partition(": NOTE: ")[2], end="")
+            for label in SHOWN:
+                if f": {label}: " in text:
+                    print(f"{label}\t{package} {test}:", text.partition(f": {label}: ")[2], end="")
         elif action in ("pass", "skip", "fail") and test:
             seconds[package][test] = event.get("Elapsed", 0)
             if action == "skip":

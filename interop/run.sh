@@ -29,11 +29,11 @@ once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBro
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
 # The tests of cluster links, which also run alone, and those of them that the step link leaves to link-rest.
-links='^TestLink'
+links='^TestLink|^TestUpgradeOfALink'
 other_links='^TestLink$/^(2.8|kserver)$'
 # The upgrades that every change must pass.
 read -r last_release _ < <(tail -n 1 "$here/../release/releases.txt")
-last_upgrade="^TestUpgrade\$/^$last_release\$|^TestUpgradeOfALink"
+last_upgrade="^TestUpgrade\$/^$last_release\$"
 # The upgrades of a bucket from the releases before the last one.
 earlier_releases=$(awk '!/^#/ { print $1 }' "$here/../release/releases.txt" | sed '$d' | paste -s -d '|')
 earlier_buckets="^TestTieredUpgrade\$/^($earlier_releases)\$"
@@ -118,7 +118,7 @@ for part in $parts; do
 	case $part in
 	clients) run io_uring io_uring '' -test.skip "$once|$tiered|$migrations|$links" ;;
 	rest)
-		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade"
+		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade|$links"
 		run buckets io_uring '' -test.run "$earlier_buckets"
 		run epoll epoll '' -test.skip "$clients|$once|$tiered|$migrations|$links"
 		run dedicated epoll dedicated -test.run "$clients"
