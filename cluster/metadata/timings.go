@@ -99,6 +99,10 @@ type SlowPart struct {
 // IsLink reports whether the part is the broker's link, which all its replicas use.
 func (s SlowPart) IsLink() bool { return s.Dir.IsZero() }
 
+// SlowCPU returns the part that stands beside the other slow parts of a broker if a lack of CPU explains them. Its Dir is one of the
+// ids that Kafka reserves, so no replica is there, and earlier releases pass it on like any other directory.
+func SlowCPU(broker int32) SlowPart { return SlowPart{broker, UUID{15: 99}} }
+
 // SlowSet lists the parts that the controller has found to be far slower than their peers. The controller sends it
 // in each heartbeat response, and brokers send it back, so that it outlives the controller. It is never changed in place.
 type SlowSet []SlowPart

@@ -125,7 +125,7 @@ func (l *loadRecorder) brokerLoad() operations.BrokerLoad {
 		}
 	}
 	if from.CPU != nil && to.CPU != nil {
-		load.CPU = &operations.CPUShortage{Seconds: to.CPU.Seconds - from.CPU.Seconds}
+		load.CPU = &operations.CPUShortage{Seconds: min(to.CPU.Seconds-from.CPU.Seconds, operations.LoadWindow.Seconds())}
 		if load.CPU.Seconds > 0 {
 			load.CPU.Evidence = to.CPU.Evidence
 		}

@@ -21,7 +21,7 @@ func AdviseLinger(producers []operations.UsageRow) (clauses []string) {
 	})
 	slices.SortStableFunc(producers, func(a, b operations.UsageRow) int { return cmp.Compare(b.Batches.BackToBack, a.Batches.BackToBack) })
 	for _, p := range producers[:min(len(producers), maxAdvised)] {
-		clauses = append(clauses, fmt.Sprintf("client %q of user %q sends %.0f batches of %d bytes per second to %s: "+
+		clauses = append(clauses, fmt.Sprintf("client %q of user %q sends %.0f batches per second, of %d bytes each, to %s: "+
 			"a higher linger.ms would make them fewer and larger", p.Client, p.User, p.Batches.Count, p.Batches.BytesEach(), p.Topic))
 	}
 	return clauses

@@ -21,7 +21,7 @@ func TestAdviseLinger(t *testing.T) {
 		rows = append(rows, operations.UsageRow{Client: client, Topic: "t", Batches: batches})
 	}
 	got := AdviseLinger(rows)
-	if len(got) != 2 || !strings.Contains(got[0], "900 batches of 100 bytes") || !strings.Contains(got[1], `"small\n"`) {
+	if len(got) != 2 || !strings.Contains(got[0], "900 batches per second, of 100 bytes") || !strings.Contains(got[1], `"small\n"`) {
 		t.Errorf("%q", got)
 	}
 }

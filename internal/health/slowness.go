@@ -79,9 +79,8 @@ func judgeCPU(id int32, cpu *operations.CPUShortage) string {
 	if cpu == nil || cpu.Seconds < shortSeconds {
 		return ""
 	}
-	window := operations.LoadWindow.Seconds()
 	return fmt.Sprintf("broker %d was short of CPU for %.0f of the last %.0f seconds: %s",
-		id, min(cpu.Seconds, window), window, cpu.Evidence)
+		id, cpu.Seconds, operations.LoadWindow.Seconds(), cpu.Evidence)
 }
 
 // comparison has the time of a broker and the lower median of its peers, in ms.

@@ -67,5 +67,10 @@ func TestSlowForLackOfCPU(t *testing.T) {
 	const cpu = "broker 2 is far slower than the others for lack of CPU"
 	expect(100*time.Millisecond, true, cpu)
 	expect(time.Millisecond, false, cpu)
+	slow := metadata.DecodeSlowSet(&f.beatWith(3, metadata.BrokerReport{Timings: new(metadata.Timings)}).UnknownTags)
 	expect(100*time.Millisecond, false, "broker 2 has a slow disk")
+
+	f = newFleetWith(t, func(c *Config) { c.Clock = now }) // the next controller learns the cause from the heartbeats
+	f.beatWith(3, metadata.BrokerReport{Timings: new(metadata.Timings), Slow: slow})
+	expect(time.Millisecond, false, cpu)
 }

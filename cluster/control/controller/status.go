@@ -79,7 +79,7 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 		}
 		n.SilentMs, n.Logins = silent.Milliseconds(), state.Logins()
 		n.OfflineLogDirs, n.FullLogDir, n.StalledLogDir = state.Dirs().Offline, state.Dirs().Full.Any(), state.Dirs().Stalled.Any()
-		n.SlowCPU = c.evidence.SlowCPU(b.ID)
+		n.SlowCPU = slices.Contains(c.evidence.Slow(), metadata.SlowCPU(b.ID))
 		for _, part := range c.evidence.Slow() {
 			if part.Broker == b.ID && !n.SlowCPU {
 				n.SlowLogDir, n.SlowLink = n.SlowLogDir || !part.IsLink(), n.SlowLink || part.IsLink()

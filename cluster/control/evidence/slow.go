@@ -36,7 +36,11 @@ func (t *Tracker) takeTimings(image *metadata.MetadataImage, b *metadata.Broker,
 	now := t.cfg.Now()
 	if !t.checked { // this controller is new: the probations begin again
 		for _, part := range report.Slow {
-			if _, ok := image.Broker(part.Broker); ok {
+			switch _, known := image.Broker(part.Broker); {
+			case !known:
+			case part == metadata.SlowCPU(part.Broker):
+				t.of(part.Broker).timings.slowCPU = true
+			default:
 				t.of(part.Broker).timings.init().verdicts[part.Dir] = verdict{slow: true, last: now, probation: t.cfg.Probation}
 			}
 		}
@@ -128,11 +132,6 @@ func (t *Tracker) ReviewTimings(image *metadata.MetadataImage) News {
 	return News{Drawbacks: t.applyVerdicts(image)}
 }
 
-// SlowCPU reports whether a lack of CPU explains the parts that a broker has in Slow.
-func (t *Tracker) SlowCPU(broker int32) bool {
-	return t.slow.Has(broker) && t.Broker(broker).timings.slowCPU
-}
-
 // applyVerdicts updates Slow, and reports whether it has changed.
 func (t *Tracker) applyVerdicts(image *metadata.MetadataImage) bool {
 	var slow metadata.SlowSet
@@ -143,6 +142,9 @@ func (t *Tracker) applyVerdicts(image *metadata.MetadataImage) bool {
 			if v.slow {
 				slow = append(slow, metadata.SlowPart{Broker: b.ID, Dir: dir})
 			}
+		}
+		if m.slowCPU && slow.Has(b.ID) {
+			slow = append(slow, metadata.SlowCPU(b.ID))
 		}
 		switch was, is := before.Has(b.ID), slow.Has(b.ID); {
 		case is && !was:
