@@ -101,6 +101,9 @@ func (o *capacityOptions) search(cmd *cobra.Command) error {
 	if search.Start == 0 {
 		search.Start = min(1000, max(1, 1e6/float64(max(po.RecordSize, 1))))
 	}
+	if !o.common.raw() {
+		search.Buffered = o.produce.buffered * o.common.topics
+	}
 	if n := len(o.common.cpus); n > 0 {
 		search.Cores = min(search.Cores, n)
 	}

@@ -73,7 +73,7 @@ that evict its log from the page cache. --systems names a JSON file with more de
 	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
 	f.DurationVar(&o.prime, "prime", 3*time.Second, "duration of each run in the unmeasured first round")
 	f.DurationVar(&o.maxWarmUp, "max-warm-up", 3*time.Minute,
-		"how long each system may then take to settle in a scenario; 0 measures it as it is")
+		"how long each system may then take to settle in a scenario, but at least four passes; 0 measures it as it is")
 	f.StringVar(&o.out, "out", "", "directory for the results")
 	f.Float64Var(&o.maxOthers, "max-others", 0.35,
 		"repeat a run, at most twice, if other processes use more than this many cores; 0 is no limit")

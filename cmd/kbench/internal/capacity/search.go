@@ -40,6 +40,8 @@ type Search struct {
 	Bound time.Duration // of the p99
 	// OwnWait is how long the clients' settings may hold a record back, such as the linger.
 	OwnWait time.Duration
+	// Buffered is how many records one producer of each topic can hold in all; 0 if there is no such limit.
+	Buffered int
 
 	Cores     int  // that kbench may use
 	Local     bool // the cluster runs on this machine

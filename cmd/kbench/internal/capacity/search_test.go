@@ -18,6 +18,7 @@ type model struct {
 	quota        bool
 	perProducer  float64 // the most that one producer sends; 0 is no limit
 	fixed        bool    // the search must not add producers
+	buffered     int
 	local        bool
 	linger       time.Duration
 	hiccup       func(int) bool // whether step n is slow by chance
@@ -55,7 +56,7 @@ func (m *model) try(s *report.Step) error {
 func search(t *testing.T, m *model, maxRate float64) (*report.Capacity, *report.Step) {
 	t.Helper()
 	s := Search{Start: 1000, Max: maxRate, Precision: 0.05, Try: m.try, Cores: 4, Producers: 4, MaxProducers: 32, FixedProducers: m.fixed}
-	s.Bound, s.OwnWait, s.Local = 20*time.Millisecond, m.linger, m.local
+	s.Bound, s.OwnWait, s.Local, s.Buffered = 20*time.Millisecond, m.linger, m.local, m.buffered
 	found, best, err := s.Run()
 	if err != nil {
 		t.Fatal(err)
@@ -140,9 +141,14 @@ func TestNamesTheLimit(t *testing.T) {
 	cpu := func(cores, busy float64) func(*report.Step) {
 		return func(s *report.Step) { s.ClientCores, s.BusyPercent = cores, busy }
 	}
-	quota := func(throttled int64) func(*report.Step) {
+	quota := func(throttled int64, used float64) func(*report.Step) {
 		return func(s *report.Step) {
-			s.CPUQuota = &machine.Throttling{Cores: 0.05, Periods: 467, Throttled: throttled}
+			s.ClientCores, s.CPUQuota = used, &machine.Throttling{Cores: 0.05, Periods: 467, Throttled: throttled}
+		}
+	}
+	slightlyLate := func(s *report.Step) {
+		if s.Rate > 5000 {
+			s.P99, s.Lateness.P99 = 25*time.Millisecond, 8*time.Millisecond
 		}
 	}
 	late := func(busy float64) func(*report.Step) {
@@ -162,8 +168,11 @@ func TestNamesTheLimit(t *testing.T) {
 		"busy machine":        {model{limit: 9000, adjust: cpu(1, 99)}, 0, report.LimitKbench, "99 % busy"},
 		"producers":           {model{limit: 9000, perProducer: 1000, fixed: true}, 0, report.LimitKbench, "more than its 4 producers"},
 		"all producers":       {model{limit: 9000, perProducer: 200}, 0, report.LimitKbench, "more than 32 producers"},
-		"CPU quota":           {model{limit: 9000, adjust: quota(457)}, 0, report.LimitKbench, "throttled it in 457 of 467 periods"},
-		"harmless CPU quota":  {model{limit: 9000, adjust: quota(3)}, 0, report.LimitCluster, "of its quota of 0.05"},
+		"CPU quota":           {model{limit: 9000, adjust: quota(457, 0.05)}, 0, report.LimitKbench, "throttled it in 457 of 467 periods"},
+		"harmless CPU quota":  {model{limit: 9000, adjust: quota(3, 0.04)}, 0, report.LimitCluster, "of its quota of 0.05"},
+		"shared CPU quota":    {model{limit: 9000, adjust: quota(457, 0.01)}, 0, report.LimitUnknown, "share that quota"},
+		"late by the margin":  {model{limit: 9000, adjust: slightlyLate}, 0, report.LimitUnknown, "ran late by 8ms"},
+		"small buffer":        {model{limit: 9000, fixed: true, local: true, buffered: 2, adjust: cpu(1, 99)}, 0, report.LimitUnknown, "--buffered"},
 		"late":                {model{limit: 9000, adjust: late(10)}, 0, report.LimitKbench, "ran late by 1s"},
 		"late on shared CPUs": {model{limit: 9000, local: true, adjust: late(99)}, 0, report.LimitUnknown, "a machine of its own"},
 		"linger":              {model{limit: 9000, linger: 20 * time.Millisecond, adjust: lingers}, 0, report.LimitKbench, "--linger"},

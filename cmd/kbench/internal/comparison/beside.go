@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +16,12 @@ import (
 const (
 	// besideGrace is how long a concurrent run may continue after the main run has ended.
 	besideGrace = time.Second
-	// minOverlap is the share of the shorter measured time that two concurrent runs must have in common.
-	minOverlap = 0.5
+	// Two concurrent runs must have these shares of the shorter and of the main run's measured time in common. A run may end early
+	// on purpose, such as one that reads a backlog; below wholeOverlap of the main run, a warning says so.
+	overlapOfShorter, overlapOfMain, wholeOverlap = 0.5, 0.1, 0.9
 
-	noOverlap = "no overlap"
+	noOverlap      = "no overlap"
+	partialOverlap = "partial overlap"
 )
 
 // runTogether runs r and its concurrent runs. The first result is that of r.
@@ -34,22 +37,24 @@ func (c *comparison) runTogether(ctx context.Context, s *System, r *scenario.Run
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	running, cancel := context.WithCancel(ctx)
-	defer cancel()
+	running, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	exec := func(i int) { ended[i].result, ended[i].fault, ended[i].err = c.Exec(running, programs[i]) }
 	var wg sync.WaitGroup
 	for i := 1; i < len(programs); i++ {
 		wg.Go(func() {
-			if exec(i); ended[i].err != nil {
-				cancel() // the main run has lost its concurrent run
+			exec(i)
+			if err := ended[i].err; err != nil {
+				cancel(fmt.Errorf("run %s: %w", ended[i].run, err)) // the main run has lost its concurrent run
 			}
 		})
 	}
 	exec(0)
-	grace := time.AfterFunc(besideGrace, cancel)
+	cutShort := context.Cause(running) // by an interruption or a concurrent run; the main run's own error is then only a consequence
+	grace := time.AfterFunc(besideGrace, func() { cancel(nil) })
 	wg.Wait()
 	grace.Stop()
-	return ended, ctx.Err() // after an interruption, the output is truncated
+	return ended, cmp.Or(ctx.Err(), cutShort)
 }
 
 // startTogether adds a flag to the programs that makes each wait until all are ready, since a consumer group takes seconds to form.
@@ -72,8 +77,8 @@ func (c *comparison) startTogether(programs [][]string) (dir string, _ error) {
 	return dir, err
 }
 
-// checkOverlap stores a warning for both runs if one was not measured while the main run was. Other programs than kbench do not say
-// when they have measured.
+// checkOverlap stores a warning if a run was not measured while the main run was. Other programs than kbench do not say when they
+// have measured.
 func (c *comparison) checkOverlap(s *System, ended []finished) {
 	main := decoded(ended[0].result)
 	for _, f := range ended[1:] {
@@ -83,12 +88,15 @@ func (c *comparison) checkOverlap(s *System, ended []finished) {
 		}
 		lead := beside.MeasuredFrom.Sub(main.MeasuredFrom).Seconds()
 		common := max(0, min(main.MeasuredSeconds, lead+beside.MeasuredSeconds)-max(0, lead))
-		if common > 0 && common >= minOverlap*min(main.MeasuredSeconds, beside.MeasuredSeconds) {
-			continue
+		needed := max(overlapOfShorter*min(main.MeasuredSeconds, beside.MeasuredSeconds), overlapOfMain*main.MeasuredSeconds)
+		text := fmt.Sprintf(": %s was measured for %.1f s and %s for %.1f s, with %.1f s in common",
+			ended[0].run, main.MeasuredSeconds, f.run, beside.MeasuredSeconds, common)
+		switch {
+		case common == 0 || common < needed:
+			c.warn(s, ended[0].run, noOverlap+text)
+			c.warn(s, f.run, noOverlap+text)
+		case common < wholeOverlap*main.MeasuredSeconds:
+			c.warn(s, ended[0].run, partialOverlap+text)
 		}
-		text := fmt.Sprintf("%s: %s was measured for %.1f s and %s for %.1f s, but only %.1f s at the same time",
-			noOverlap, ended[0].run, main.MeasuredSeconds, f.run, beside.MeasuredSeconds, common)
-		c.warn(s, ended[0].run, text)
-		c.warn(s, f.run, text)
 	}
 }

@@ -57,9 +57,12 @@ func (o *Outcome) Lines() ([]Line, error) {
 		}
 		lines = append(lines, l)
 		// A broker may leave work to the kernel's threads, as Kafka does with its writeback. So its own CPU time never stands alone.
+		// Beside another run, the machine's time would include that run's kbench.
+		alone := slices.ContainsFunc(sc.Runs, func(r scenario.Run) bool { return r.Name == show.Of.Run && len(r.Beside) == 0 })
 		per, isCPU := strings.CutPrefix(show.Of.Figure, "broker.cpu_")
 		whole := scenario.Show{Of: scenario.Ref{Figure: "machine.cpu_" + per, Run: show.Of.Run}}
-		if !isCPU || show.Per != nil || slices.ContainsFunc(sc.Shows, func(s scenario.Show) bool { return s.Of == whole.Of }) {
+		shown := slices.ContainsFunc(sc.Shows, func(s scenario.Show) bool { return s.Of == whole.Of })
+		if !isCPU || !alone || shown || show.Per != nil {
 			continue
 		}
 		if l, err = o.line(whole, manyRuns); err != nil {

@@ -178,6 +178,7 @@ type turn struct {
 	round    int // 0 is unmeasured
 	duration time.Duration
 	verify   bool
+	pass     bool // of the warm-up: its times override those of the command
 }
 
 // round runs the scenario once on a system.
@@ -206,17 +207,16 @@ func (c *comparison) undisturbed(ctx context.Context, s *System, r *scenario.Run
 		if err != nil {
 			return err
 		}
-		if t.round == 0 || ended[0].err != nil {
+		if t.round == 0 || slices.ContainsFunc(ended, finished.failed) { // another attempt must not hide a failure
 			return c.keepAll(t.round, s, ended)
 		}
 		others, known := otherCores.in(ended[0].result)
 		crowded := known && c.MaxOthers > 0 && others > c.MaxOthers && len(r.Beside) == 0
-		late := slices.ContainsFunc(decoded(ended[0].result).Warnings, func(w string) bool { return strings.HasPrefix(w, report.KbenchLate) })
 		switch {
 		case crowded && again < maxAgain:
 			c.say("         disturbed: other processes used %.2f cores; again", others)
 			continue
-		case late && again < maxAgain:
+		case slices.ContainsFunc(ended, finished.late) && again < maxAgain:
 			c.say("         %s; again", report.KbenchLate)
 			continue
 		case crowded:
@@ -256,6 +256,16 @@ type finished struct {
 	result json.RawMessage
 	fault  string
 	err    error
+}
+
+// failed reports whether a run has failed for another reason than an overload, which a disturbance can cause.
+func (f finished) failed() bool {
+	own := decoded(f.result)
+	return f.err != nil || (f.fault != "" && !own.Overloaded)
+}
+
+func (f finished) late() bool {
+	return slices.ContainsFunc(decoded(f.result).Warnings, func(w string) bool { return strings.HasPrefix(w, report.KbenchLate) })
 }
 
 func (c *comparison) keepAll(round int, s *System, ended []finished) error {
@@ -323,7 +333,10 @@ func (c *comparison) judge(s *System, run string, result json.RawMessage) error 
 	if !check.OK {
 		check.Fault = fmt.Sprintf("%d lost, %d duplicate, %d out of order, %d corrupt", r.Lost, r.Duplicate, r.Disorder, r.Corrupt)
 	}
-	c.checks = append(c.checks, check)
+	repeats := func(x Check) bool { return x.OK && x.System == s.Name && x.Run == run } // as in each pass of the warm-up
+	if !check.OK || run == Setup || !slices.ContainsFunc(c.checks, repeats) {
+		c.checks = append(c.checks, check)
+	}
 	return nil
 }
 
@@ -346,7 +359,11 @@ func (c *comparison) program(s *System, command scenario.Command, t turn) []stri
 	if t.verify && verifiable(command) {
 		words = append(words, "--verify")
 	}
-	return append(append(words, command[1:]...), s.Args...)
+	words = slices.Concat(words, command[1:], s.Args)
+	if t.pass {
+		words = append(words, "--warm-up", min(c.WarmUp, t.duration).String(), "--duration", t.duration.String())
+	}
+	return words
 }
 
 // verifiable reports whether a command can check the records that it produces. With several

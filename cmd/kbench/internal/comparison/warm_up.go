@@ -44,7 +44,7 @@ func (c *comparison) warmUp(ctx context.Context, s *System) error {
 				continue
 			}
 			c.say("%s: warm-up  %-12s %s, pass %d", c.Scenario.Name, s.Name, r.Name, pass)
-			ended, err := c.measure(ctx, s, r, turn{duration: min(c.Prime, c.Duration)})
+			ended, err := c.measure(ctx, s, r, turn{duration: min(c.Prime, c.Duration), pass: true})
 			if err == nil {
 				err = c.keepAll(0, s, ended)
 			}
@@ -53,8 +53,9 @@ func (c *comparison) warmUp(ctx context.Context, s *System) error {
 			}
 			for _, f := range ended {
 				passes[f.run] = append(passes[f.run], f)
-				if unsettled[f.run] = stillWarming(passes[f.run]); unsettled[f.run] == "" {
-					delete(unsettled, f.run)
+				delete(unsettled, f.run)
+				if why := stillWarming(passes[f.run]); why != "" {
+					unsettled[f.run] = why
 				}
 			}
 		}
@@ -69,7 +70,7 @@ func (c *comparison) warmUp(ctx context.Context, s *System) error {
 		case took >= c.MaxWarmUp:
 			for _, run := range c.Scenario.RunNames() {
 				if why := unsettled[run]; why != "" {
-					c.warn(s, run, fmt.Sprintf("%s: after a warm-up of %v, %s; raise --max-warm-up", notSettled, took.Round(time.Second), why))
+					c.warn(s, run, fmt.Sprintf("%s: after a warm-up of %v (--max-warm-up), %s", notSettled, took.Round(time.Second), why))
 				}
 			}
 			return nil

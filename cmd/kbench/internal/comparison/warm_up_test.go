@@ -3,6 +3,7 @@ package comparison
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -103,6 +104,52 @@ func TestNoVerdictWithoutOverlap(t *testing.T) {
 		if a.Void != want {
 			t.Errorf("the concurrent run begins after %d s: %v", lead, a)
 		}
+	}
+}
+
+func TestNoVerdictAfterABriefOverlap(t *testing.T) {
+	a, _ := modelled(t, "run load produce\nbeside other produce --beside\nshow produce.p50@load\n", func(program []string, _ float64) string {
+		seconds := 2.0
+		if slices.Contains(program, "--beside") {
+			seconds = 0.05
+		}
+		return fmt.Sprintf(`{"measured_from":"2030-01-01T00:00:00Z","measured_seconds":%v,`, seconds) + p50(20)[1:]
+	})
+	if a.Void != "no overlap on theirs" {
+		t.Error(a)
+	}
+}
+
+func TestAFailedRunIsNotRepeated(t *testing.T) {
+	var log []string
+	failed := false
+	o := options(t, &log, func(ctx context.Context, program []string) (json.RawMessage, string, error) {
+		if failed || !slices.Contains(program, "tail-1") {
+			return good(ctx, program)
+		}
+		failed = true
+		return json.RawMessage(`{"warnings":["kbench was late: by 2s"],"other_cores":2}`), "111 records failed", nil
+	})
+	o.MaxOthers = 0.5
+	if out, err := Compare(t.Context(), o); err != nil || !out.Faulty() {
+		t.Errorf("the failure is lost: %v", err)
+	}
+}
+
+func TestTheErrorOfAConcurrentRunIsTheCause(t *testing.T) {
+	var log []string
+	o := options(t, &log, func(ctx context.Context, program []string) (json.RawMessage, string, error) {
+		switch {
+		case !strings.HasPrefix(program[len(program)-1], "--start-together"):
+			return good(ctx, program)
+		case program[1] == "consume":
+			return nil, "", errors.New("too many consumers")
+		}
+		<-ctx.Done() // it waits for the other
+		return nil, "", ctx.Err()
+	})
+	if _, err := Compare(t.Context(), o); err == nil || !strings.Contains(err.Error(), "run readers: too many consumers") {
+		t.Error(err)
 	}
 }
 

@@ -48,6 +48,7 @@ func TestOwnLimits(t *testing.T) {
 		"one pause in an hour":  {Lateness{ms, 2 * time.Second}, 0, "and 2s at most"},
 	} {
 		r := Result{Lateness: &c.late, CPUQuota: &machine.Throttling{Cores: 0.1, Periods: 100, Throttled: c.throttled}, Produce: new(Flow)}
+		r.Client.Cores = 0.1
 		r.Produce.Latency.Count, r.Produce.Latency.P99 = 1, 100*ms
 		r.WarnOfOwnLimits()
 		if got := strings.Join(r.Warnings, ""); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {

@@ -37,9 +37,15 @@ func (l *Lateness) Explains(p99 time.Duration) bool { return l != nil && 2*l.P99
 // Starved reports whether kbench spent much of its time waiting for its CPU quota, which may be nil.
 func Starved(quota *machine.Throttling) bool { return quota != nil && quota.Share() >= starvedShare }
 
+// UsesQuota reports whether kbench, with the given cores, has used most of its CPU quota. If not, that is shared with other processes,
+// such as a broker in the same container.
+func UsesQuota(quota *machine.Throttling, cores float64) bool {
+	return quota != nil && cores >= quota.Cores/2
+}
+
 // WarnOfOwnLimits adds a warning if kbench has not run when it had to.
 func (r *Result) WarnOfOwnLimits() {
-	if Starved(r.CPUQuota) {
+	if Starved(r.CPUQuota) && UsesQuota(r.CPUQuota, r.Client.Cores) {
 		r.Warn("%s: %v", LimitedByKbench, r.CPUQuota)
 		return
 	}
