@@ -25,7 +25,7 @@ func (o *produceOptions) describe(po *load.ProduceOptions) string {
 	rate := "as fast as possible"
 	if po.Rate > 0 {
 		bytes := uint64(po.Rate * float64(po.RecordSize))
-		rate = fmt.Sprintf("%s (%s) a second in all", humanize.Commaf(math.Round(po.Rate*100)/100), humanize.BytesN(bytes, 3))
+		rate = fmt.Sprintf("%s records (%s) a second in all", humanize.Commaf(math.Round(po.Rate*100)/100), humanize.BytesN(bytes, 3))
 	}
 	parts := []string{fmt.Sprintf("%d producer(s) per topic send %s, %s", po.Producers, values, rate)}
 	if po.Keys > 0 {
