@@ -3,7 +3,7 @@
 //
 //	FULL_SWEEPS=1 go test ./engine
 //
-// CI runs the sweeps of a package in full if a change affects it. The command in the directory list finds them.
+// CI runs a package in full if its tests import sweep and a change affects it.
 //
 // Call these functions in a test, not in TestMain or an initializer. Go's test cache notices only
 // the environment variables that are read while tests run.

@@ -667,6 +667,7 @@ func TestLimitedRunsGetNoVerdict(t *testing.T) {
 	for warning, why := range map[string]string{
 		"rate missed: the cluster acknowledged 80 %":             "rate missed",
 		"limited by kbench itself: it used 2.0 of its 2 cores":   "limited by kbench",
+		"limited by a shared CPU quota: a CPU quota of 1 cores":  "limited by a shared CPU quota",
 		"limited by --max-rate, so the cluster may sustain more": "limited by --max-rate",
 	} {
 		o := outcome(t)

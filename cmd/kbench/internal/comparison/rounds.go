@@ -178,7 +178,7 @@ type turn struct {
 	round    int // 0 is unmeasured
 	duration time.Duration
 	verify   bool
-	pass     bool // of the warm-up: its times override those of the command
+	pass     bool // of the warm-up: the command's own times must not exceed duration
 }
 
 // round runs the scenario once on a system.
@@ -359,11 +359,10 @@ func (c *comparison) program(s *System, command scenario.Command, t turn) []stri
 	if t.verify && verifiable(command) {
 		words = append(words, "--verify")
 	}
-	words = slices.Concat(words, command[1:], s.Args)
 	if t.pass {
-		words = append(words, "--warm-up", min(c.WarmUp, t.duration).String(), "--duration", t.duration.String())
+		command = shortened(command, t.duration)
 	}
-	return words
+	return slices.Concat(words, command[1:], s.Args)
 }
 
 // verifiable reports whether a command can check the records that it produces. With several

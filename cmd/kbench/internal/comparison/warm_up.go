@@ -3,7 +3,9 @@ package comparison
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"kserver/cmd/kbench/scenario"
@@ -32,6 +34,19 @@ var steadyFigures = []string{"produce.mb", "consume.mb", "produce.p50", "e2e.p50
 // repeatable reports whether a pass can run r: its command takes only the given time, and can use a topic twice.
 func repeatable(r *scenario.Run) bool {
 	return slices.Contains([]string{"produce", "consume", "e2e", "rebalance"}, r.Command.Name())
+}
+
+var timeFlag = regexp.MustCompile(` (-d|--duration|--warm-up)[ =](\S+)`)
+
+// shortened returns a command whose own --duration and --warm-up are at most d.
+func shortened(command scenario.Command, d time.Duration) scenario.Command {
+	return strings.Fields(timeFlag.ReplaceAllStringFunc(command.String(), func(flag string) string {
+		parts := timeFlag.FindStringSubmatch(flag)
+		if own, err := time.ParseDuration(parts[2]); err != nil || own <= d {
+			return flag
+		}
+		return fmt.Sprintf(" %s %v", parts[1], d)
+	}))
 }
 
 // warmUp repeats the runs on a system until they have settled, or MaxWarmUp has passed. It stores a warning for those that have not.

@@ -74,6 +74,17 @@ func TestASteadySystemWarmsUpBriefly(t *testing.T) {
 	}
 }
 
+func TestPassesOnlyShortenACommand(t *testing.T) {
+	for command, want := range map[string]string{
+		"consume --at-end stop --warm-up 0s": "consume --at-end stop --warm-up 0s",
+		"produce -d 10m --warm-up=1m -p 3":   "produce -d 3s --warm-up 3s -p 3",
+	} {
+		if got := shortened(strings.Fields(command), 3*time.Second).String(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 func TestNoVerdictUnlessSettled(t *testing.T) {
 	for name, theirs := range map[string]func(loaded float64) string{
 		"always improves": func(loaded float64) string { return p50(1e4 / loaded) },

@@ -33,6 +33,14 @@ func TestEveryStepIsDrawn(t *testing.T) {
 	}
 }
 
+func TestASharedQuotaIsNotKbenchsOwn(t *testing.T) {
+	r := Result{CPUQuota: &machine.Throttling{Cores: 0.2, Periods: 10, Throttled: 10}, Client: Cost{Cores: 0.12}}
+	r.WarnOfOwnLimits()
+	if len(r.Warnings) != 1 || !strings.HasPrefix(r.Warnings[0], SharedQuota) {
+		t.Errorf("%q", r.Warnings)
+	}
+}
+
 func TestOwnLimits(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {

@@ -10,12 +10,15 @@ import (
 // The kinds of the warnings that say that a run has measured kbench rather than the cluster.
 const (
 	LimitedByKbench = "limited by kbench"
+	SharedQuota     = "limited by a shared CPU quota"
 	KbenchLate      = "kbench was late"
 )
 
 const (
 	// starvedShare is the share of throttled periods from which a CPU quota limits kbench, whatever the latencies are.
 	starvedShare = 0.5
+	// ownShare is the share of a CPU quota from which kbench has used it up alone.
+	ownShare = 0.8
 	// noticeable is the p99 of the lateness below which a single run does not warn, and longPause the lateness from which it always does.
 	noticeable = 5 * time.Millisecond
 	longPause  = 500 * time.Millisecond
@@ -37,21 +40,25 @@ func (l *Lateness) Explains(p99 time.Duration) bool { return l != nil && 2*l.P99
 // Starved reports whether kbench spent much of its time waiting for its CPU quota, which may be nil.
 func Starved(quota *machine.Throttling) bool { return quota != nil && quota.Share() >= starvedShare }
 
-// UsesQuota reports whether kbench, with the given cores, has used most of its CPU quota. If not, that is shared with other processes,
+// UsesQuota reports whether kbench, with the given cores, has used nearly all of its CPU quota. If not, that is shared with other processes,
 // such as a broker in the same container.
 func UsesQuota(quota *machine.Throttling, cores float64) bool {
-	return quota != nil && cores >= quota.Cores/2
+	return quota != nil && cores >= ownShare*quota.Cores
 }
 
 // WarnOfOwnLimits adds a warning if kbench has not run when it had to.
 func (r *Result) WarnOfOwnLimits() {
-	if Starved(r.CPUQuota) && UsesQuota(r.CPUQuota, r.Client.Cores) {
+	switch {
+	case Starved(r.CPUQuota) && UsesQuota(r.CPUQuota, r.Client.Cores):
 		r.Warn("%s: %v", LimitedByKbench, r.CPUQuota)
-		return
+	case Starved(r.CPUQuota):
+		r.Warn("%s: %v, and kbench used only %.2f cores of it", SharedQuota, r.CPUQuota, r.Client.Cores)
+	case r.Lateness != nil:
+		r.warnOfLateness()
 	}
-	if r.Lateness == nil {
-		return
-	}
+}
+
+func (r *Result) warnOfLateness() {
 	latencies := r.Latencies()
 	falsified := len(latencies) > 0 && r.Lateness.P99 >= noticeable && r.Lateness.Explains(latencies[0].P99)
 	if !falsified && r.Lateness.Max < longPause {
