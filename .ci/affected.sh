@@ -41,6 +41,7 @@ declare -A step_paths=(
 	[link]="$interop_paths
 ^(cluster/(link|peer|transport)|engine/producer|internal/dialect|security/clientconfig)/
 ^(client|cluster|protocol)/(.*[/_])?(link|mirror)
+^engine/(log_load|.*recover)
 $first_copy_paths"
 	[tiered]="$interop_paths
 ^(cluster/tier|engine/objstore|cmd/kserver/internal/restore)/

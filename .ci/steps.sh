@@ -20,9 +20,8 @@ giouring=(-tags giouring -ldflags=-checklinkname=0)
 # race-core runs the first set if one of them has changed. race-rest runs the second: tools, netio, and code on one goroutine.
 # A package of the second set whose own files have changed is raced by the step race too.
 core_packages='(engine|cluster/control/controller|cmd/kserver)'
-one_goroutine='^kserver/cluster/(replica|control/(quorum|balancer/planner))$' # the step sweeps runs their tests with assertions
 rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/checks/(manual|obeyed|rules)|schema/(avro|jsonschema|protobuf))'
-rarely_raced+="|$one_goroutine"
+rarely_raced+='|^kserver/cluster/(replica|control/(quorum|balancer/planner))$' # sweeps runs their tests with assertions
 # These tests repeat steps that other tests race too, and take minutes with the race detector. Only race-rest races them.
 long_tests='BucketLevelsOffInAMonth|MillionClients|OwnChangeTakesSeveralBatches'
 long_tests+='|Crash(AfterEveryOperation|DuringCompaction|DuringMove|WithJournal|WithMixedRounds)' # sweeps runs these with assertions
@@ -273,17 +272,12 @@ step_link() {
 # The type check of the console's JavaScript and of its browser tests.
 step_javascript() { web/console/browser/run.sh --types; }
 
-# The sweeps of the affected packages, with all their cases, and all tests of those on one goroutine. The steps planted and simulation
-# run the tests that it skips.
+# The affected packages that have sweeps, with all their cases. The steps planted and simulation run the tests that it skips.
 step_sweeps() {
-	local package tests status=0
+	local packages
+	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*testkit\/sweep/ { print $1 }')
 	echo "to repeat a test: FULL_SWEEPS=1 go test -tags invariants -run TEST PACKAGE"
-	for package in $(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*testkit\/sweep[] ]/ { print $1 }'); do
-		tests=.
-		[[ $package =~ $one_goroutine ]] || tests=$(go run ./internal/testkit/sweep/list "${package#kserver/}")
-		FULL_SWEEPS=1 checked_test -run "$tests" -skip '^Test(Planted|Seeds$|Links$)' "$package" || status=1
-	done
-	return $status
+	[ -z "$packages" ] || FULL_SWEEPS=1 checked_test -skip '^Test(Planted|Seeds$|Links$)' $packages
 }
 
 step_simulation() {
@@ -509,6 +503,15 @@ step_giouring-rest() {
 	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
 	unset KSERVER_ENDPOINT
 	KSERVER_BINARY="$work/kserver-giouring" KSERVER_IO_BACKEND=io_uring in_module interop go_test -count=1 ./differential
+}
+
+# The programs and tests of the other modules. The tests of interop have their own steps.
+step_modules-rest() {
+	local m
+	for m in $(modules | grep -vxE '\.|interop(/.*)?'); do
+		in_module "$m" go build -o /dev/null ./... # without -o, a module with one program would leave it in the tree
+		in_module "$m" go_test ./...
+	done
 }
 
 # The other back-end, and a node in a cluster of three.
