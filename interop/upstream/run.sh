@@ -129,7 +129,7 @@ select_jobs "$@" >"$out/run/jobs"
 echo "running; results and logs are in $out" >&2
 run_jobs "$out/run" "${LANES:-4}"
 
-# Some tests wait only half a second, which a loaded machine may miss. If repeatable.tsv lists them, they run again, alone.
+# Some tests depend on timing. If repeatable.tsv lists them and they deviate, they run again, alone.
 for repetition in $(seq $repetitions); do
 	jobs=$("$build/verdict" "${flags[@]}" -repeat "${runs[@]}")
 	[ -n "$jobs" ] || break
