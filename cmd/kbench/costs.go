@@ -18,10 +18,11 @@ const memoryInterval = 250 * time.Millisecond
 // costs samples the resource usage of broker and client during the measured window, on its own
 // goroutine.
 type costs struct {
-	pid  int // of the broker, 0 for none
-	w    load.Window
-	quit chan struct{}
-	done chan struct{}
+	pid   int  // of the broker, 0 for none
+	local bool // the broker runs on this machine
+	w     load.Window
+	quit  chan struct{}
+	done  chan struct{}
 
 	// Owned by the goroutine until done is closed.
 	from, to             int64
@@ -29,6 +30,7 @@ type costs struct {
 	clientFrom, clientTo time.Duration
 	allFrom, allTo       process.MachineTime
 	quotasFrom, quotasTo machine.Quotas // of this process
+	othersFrom, othersTo process.All    // nil unless the broker is local
 	compiler             process.Compiler
 	disks                process.Disks // with the broker's files
 	readFrom, readTo     int64
@@ -38,8 +40,8 @@ type costs struct {
 	err                  error
 }
 
-func startCosts(pid int, w load.Window) *costs {
-	c := &costs{pid: pid, w: w, quit: make(chan struct{}), done: make(chan struct{})}
+func startCosts(pid int, local bool, w load.Window) *costs {
+	c := &costs{pid: pid, local: local || pid > 0, w: w, quit: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(c.done)
 		c.run()
@@ -56,7 +58,7 @@ func (c *costs) run() {
 		c.disks = process.DisksOf(c.pid)
 	}
 	c.readFrom, c.wroteFrom = c.transferred()
-	c.quotasFrom = machine.ReadQuotas()
+	c.quotasFrom, c.othersFrom = machine.ReadQuotas(), c.others()
 	c.brokerFrom, c.clientFrom, c.allFrom = c.sample()
 	for next := c.from; ; {
 		next += int64(memoryInterval)
@@ -65,7 +67,7 @@ func (c *costs) run() {
 		c.brokerTo, c.clientTo, c.allTo = c.sample()
 		if !running || c.to >= c.w.End {
 			c.readTo, c.wroteTo = c.transferred()
-			c.quotasTo = machine.ReadQuotas()
+			c.quotasTo, c.othersTo = machine.ReadQuotas(), c.others()
 			return
 		}
 	}
@@ -81,6 +83,13 @@ func (c *costs) wait(t int64) bool {
 	case <-c.quit:
 		return false
 	}
+}
+
+func (c *costs) others() process.All {
+	if !c.local {
+		return nil
+	}
+	return process.ReadAll()
 }
 
 // transferred returns what the disks with the broker's files have read and written.
@@ -130,15 +139,14 @@ func (c *costs) stop(r *report.Result) error {
 	if quota := c.quotasTo.Since(c.quotasFrom); quota.Cores > 0 {
 		r.CPUQuota = &quota
 	}
-	a, b := c.brokerFrom, c.brokerTo
-	if c.pid > 0 || r.Endpoint.Local() {
-		// The kernel only samples the machine's time, so that can come out below the broker's.
-		all := max((used-stolen).Seconds()-cpu, (b.CPU() - a.CPU()).Seconds())
+	if c.othersFrom != nil && c.othersTo != nil {
+		all := c.othersTo.Since(c.othersFrom).Seconds()
 		r.WholeMachine = &report.Cost{CPUSeconds: all, Cores: all / elapsed}
 	}
 	if c.pid == 0 {
 		return nil
 	}
+	a, b := c.brokerFrom, c.brokerTo
 	rest := max(0, (used-(b.CPU()-a.CPU())).Seconds()-cpu) / elapsed
 	r.OtherCores = &rest
 	r.Broker = &report.Cost{

@@ -85,11 +85,14 @@ func TestCompareTwoAddresses(t *testing.T) {
 	for _, want := range []string{
 		"secured against " + cached, "secured: an acknowledged record is on stable storage; 1 replica(s), min.insync.replicas=1; acks=all",
 		cached + ": an acknowledged record is in the page cache", "linger 0s", "Verdicts", "The durability differs", "few samples",
-		"whole machine's CPU without kbench", "workload of load: 2 producer(s)",
+		"workload of load: 2 producer(s)",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the output lacks %q:\n%s", want, out)
 		}
+	}
+	if visible := process.ReadAll() != nil; strings.Contains(out, "whole machine's CPU") != visible {
+		t.Errorf("the kernel's threads are visible: %t\n%s", visible, out)
 	}
 	wantFile(t, filepath.Join(dir, "summary.md"), "end-to-end p99")
 	wantNoTopics(t, cached)

@@ -112,7 +112,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	}
 	s.window = w
 	live := report.StartLive(os.Stderr, state)
-	costs, lateness := startCosts(s.o.brokerPID, w), watchLateness(w)
+	costs, lateness := startCosts(s.o.brokerPID, s.result.Endpoint.Local(), w), watchLateness(w)
 	var costErr error
 	run := func(ctx context.Context) error {
 		err := f(ctx)

@@ -88,6 +88,9 @@ func (f facts) String() string {
 	if f.Durability == "" {
 		parts[0] = ""
 	}
+	if f.stolen >= noticeableSteal {
+		parts = append(parts, fmt.Sprintf("the hypervisor took up to %.0f %% of the CPU time", f.stolen))
+	}
 	if f.broker.CompilerSeconds > 0 {
 		parts = append(parts, fmt.Sprintf("the JVM's compiler used %.0f %% of its CPU time", 100*f.broker.CompilerShare()))
 	}
@@ -102,12 +105,13 @@ func (r *Results) caveats() (all []string) {
 			all = append(all, text)
 		}
 	}
+	stolen, stolenFrom := 0.0, ""
 	for _, o := range r.Outcomes {
 		systems := o.facts()
 		for _, f := range systems {
 			first := systems[0]
-			if f.stolen >= noticeableSteal {
-				add("The hypervisor took up to %.0f %% of the machine's CPU time in a run of %s on %s.", f.stolen, o.Scenario, f.Name)
+			if f.stolen > stolen {
+				stolen, stolenFrom = f.stolen, o.Scenario+" on "+f.Name
 			}
 			if first.synced != "" && f.synced != "" && first.synced != f.synced {
 				add("The durability differs: an acknowledged record is %s on %s, and %s on %s.", first.synced, first.Name, f.synced, f.Name)
@@ -122,6 +126,9 @@ func (r *Results) caveats() (all []string) {
 		if !slices.ContainsFunc(systems, func(f facts) bool { return !f.local }) {
 			add("The brokers share their machine with kbench.")
 		}
+	}
+	if stolen >= noticeableSteal {
+		add("The hypervisor took up to %.0f %% of the machine's CPU time, in a run of %s.", stolen, stolenFrom)
 	}
 	return all
 }

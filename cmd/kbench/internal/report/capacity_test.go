@@ -41,6 +41,15 @@ func TestASharedQuotaIsNotKbenchsOwn(t *testing.T) {
 	}
 }
 
+func TestAFullMachineIsNormalWithoutARate(t *testing.T) {
+	r := Result{Lateness: &Lateness{8 * time.Millisecond, 18 * time.Millisecond}, Produce: new(Flow)}
+	r.Produce.Latency.Count, r.Produce.Latency.P99 = 1, 3*time.Millisecond
+	r.WarnOfOwnLimits()
+	if len(r.Warnings) > 0 {
+		t.Errorf("%q", r.Warnings)
+	}
+}
+
 func TestOwnLimits(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
@@ -55,7 +64,7 @@ func TestOwnLimits(t *testing.T) {
 		"late by its quota":     {Lateness{60 * ms, 90 * ms}, 9, "in 9 of 100 periods"},
 		"one pause in an hour":  {Lateness{ms, 2 * time.Second}, 0, "and 2s at most"},
 	} {
-		r := Result{Lateness: &c.late, CPUQuota: &machine.Throttling{Cores: 0.1, Periods: 100, Throttled: c.throttled}, Produce: new(Flow)}
+		r := Result{Lateness: &c.late, CPUQuota: &machine.Throttling{Cores: 0.1, Periods: 100, Throttled: c.throttled}, Produce: &Flow{TargetRate: 1}}
 		r.Client.Cores = 0.1
 		r.Produce.Latency.Count, r.Produce.Latency.P99 = 1, 100*ms
 		r.WarnOfOwnLimits()

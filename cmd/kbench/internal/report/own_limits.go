@@ -24,7 +24,7 @@ const (
 	longPause  = 500 * time.Millisecond
 )
 
-// Lateness says how late kbench has woken up for a fixed schedule that does not depend on the cluster. All latencies include it.
+// Lateness says how late kbench has woken up for a fixed schedule that does not depend on the cluster. Latencies at a fixed rate include it.
 type Lateness struct {
 	P99 time.Duration `json:"p99_ns"`
 	Max time.Duration `json:"max_ns"`
@@ -59,8 +59,9 @@ func (r *Result) WarnOfOwnLimits() {
 }
 
 func (r *Result) warnOfLateness() {
-	latencies := r.Latencies()
-	falsified := len(latencies) > 0 && r.Lateness.P99 >= noticeable && r.Lateness.Explains(latencies[0].P99)
+	// Without a rate, nothing is due while kbench waits for a CPU, so few latencies include that wait.
+	latencies, scheduled := r.Latencies(), r.Produce != nil && r.Produce.TargetRate > 0
+	falsified := scheduled && len(latencies) > 0 && r.Lateness.P99 >= noticeable && r.Lateness.Explains(latencies[0].P99)
 	if !falsified && r.Lateness.Max < longPause {
 		return
 	}
@@ -68,5 +69,5 @@ func (r *Result) warnOfLateness() {
 	if r.CPUQuota != nil && r.CPUQuota.Throttled > 0 {
 		cause = r.CPUQuota.String()
 	}
-	r.Warn("%s: by %v, which the latencies include; %s", KbenchLate, r.Lateness, cause)
+	r.Warn("%s: by %v; %s", KbenchLate, r.Lateness, cause)
 }

@@ -69,7 +69,7 @@ type Result struct {
 	Broker *Cost `json:"broker,omitempty"`
 	Client Cost  `json:"client"`
 	// WholeMachine is the CPU time of everything except this process, if the broker runs on its machine. Unlike Broker, it includes
-	// the kernel's threads that write the broker's data to the disk.
+	// the kernel's threads that write the broker's data to the disk. It is absent where those are hidden, as in a container.
 	WholeMachine *Cost               `json:"whole_machine,omitempty"`
 	Lateness     *Lateness           `json:"lateness,omitempty"`
 	CPUQuota     *machine.Throttling `json:"cpu_quota,omitempty"` // of this process, if it has one
