@@ -102,8 +102,8 @@ func TestConfirmation(t *testing.T) {
 
 func TestIgnoredFlagsAreNamed(t *testing.T) {
 	address := startKserver(t)
-	r := measured(t, "produce", "-b", address, "--driver", "raw", "--linger", "1s", "--round-robin", "--batch-records", "1", "--batch-size", "1MiB",
-		"-r", "50", "-d", "200ms", "--warm-up", "0s")
+	r := measured(t, "produce", "-b", address, "--driver", "raw", "--linger", "1s", "--round-robin", "--batch-records", "1",
+		"--batch-size", "1MiB", "-r", "50", "-d", "200ms", "--warm-up", "0s")
 	for _, flag := range []string{"--linger", "--round-robin", "--batch-size"} {
 		if !strings.Contains(strings.Join(r.Warnings, "\n"), flag+" not applied") {
 			t.Errorf("%s is not among %q", flag, r.Warnings)
@@ -115,8 +115,8 @@ func TestIgnoredFlagsAreNamed(t *testing.T) {
 func TestConcurrentRunsStartTogether(t *testing.T) {
 	address, dir := startKserver(t, "group.initial.rebalance.delay.ms", "3000"), t.TempDir()
 	file := filepath.Join(dir, "two.scenario")
-	text := "title two\nrun main produce --temporary-topic --rate 100\nbeside grouped e2e --driver real --temporary-topic --groups 1 --rate 100\n" +
-		"show produce.p50@main\n"
+	text := "title two\nrun main produce --temporary-topic --rate 100\n" +
+		"beside grouped e2e --driver real --temporary-topic --groups 1 --rate 100\nshow produce.p50@main\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

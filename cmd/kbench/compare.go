@@ -45,7 +45,7 @@ func newCompareCommand() *cobra.Command {
 		Short: "Run the same workloads on two or more systems, and say which is better",
 		Long: `Run the same workloads on two or more systems, and say which is better.
 
-Without a SCENARIO, the command runs a built-in set, which takes ten minutes or more for two systems. Its topics begin with
+Without a SCENARIO, the command runs a built-in set, which takes eight minutes or more for two systems. Its topics begin with
 kbench-, and are deleted afterwards, also after Ctrl-C. A SCENARIO is a name from "kbench scenarios", a .scenario file, or a
 .yaml workload of the OpenMessaging benchmark. The topics of a .scenario file are deleted only if the file says so.
 

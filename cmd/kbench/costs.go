@@ -139,15 +139,16 @@ func (c *costs) stop(r *report.Result) error {
 	if quota := c.quotasTo.Since(c.quotasFrom); quota.Cores > 0 {
 		r.CPUQuota = &quota
 	}
+	notClient := used.Seconds() - cpu
 	if c.othersFrom != nil && c.othersTo != nil {
-		all := c.othersTo.Since(c.othersFrom).Seconds()
-		r.WholeMachine = &report.Cost{CPUSeconds: all, Cores: all / elapsed}
+		exact := c.othersTo.Since(c.othersFrom).Seconds()
+		r.WholeMachine, notClient = &report.Cost{CPUSeconds: exact, Cores: exact / elapsed}, exact+stolen.Seconds()
 	}
 	if c.pid == 0 {
 		return nil
 	}
 	a, b := c.brokerFrom, c.brokerTo
-	rest := max(0, (used-(b.CPU()-a.CPU())).Seconds()-cpu) / elapsed
+	rest := max(0, notClient-(b.CPU()-a.CPU()).Seconds()) / elapsed
 	r.OtherCores = &rest
 	r.Broker = &report.Cost{
 		PID:        c.pid,

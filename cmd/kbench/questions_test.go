@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/cmd/kbench/internal/report"
+	"kserver/cmd/kbench/process"
 	"kserver/internal/testkit/slowtest"
 	"kserver/security/certificates/certificatestest"
 )
@@ -77,8 +78,8 @@ func TestCompareTwoAddresses(t *testing.T) {
 	settings, file := certificatestest.Listener(t)
 	secured, cached, dir := startKserver(t, settings...), startKserver(t, "log.write.caching", "true"), t.TempDir()
 	t.Setenv(asKbench, "1")
-	out, err := execute(t, "compare", "secured="+secured, cached, "--command-config", "secured="+file, "latency", "--rounds", "2", "--max-warm-up", "0",
-		"-d", "200ms", "--prime", "200ms", "--warm-up", "0s", "--out", dir)
+	out, err := execute(t, "compare", "secured="+secured, cached, "--command-config", "secured="+file, "latency", "--rounds", "2",
+		"--max-warm-up", "0", "-d", "200ms", "--prime", "200ms", "--warm-up", "0s", "--out", dir)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

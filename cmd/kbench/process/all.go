@@ -25,8 +25,8 @@ func readAll(proc string) All {
 			continue
 		}
 		stat, _ := readFile(proc + "/" + e.Name() + "/stat") // the process may have exited
-		if f, err := statFields(stat); err == nil {
-			all[pid] = time.Duration(f[utime]+f[stime]) * tick
+		if u, err := parseStat(stat); err == nil {
+			all[pid] = u.CPU()
 		}
 		seesKernel = seesKernel || strings.HasPrefix(stat, "2 (kthreadd) ")
 	}
@@ -36,7 +36,8 @@ func readAll(proc string) All {
 	return all
 }
 
-// Since returns the CPU time that was used after an earlier reading. It lacks that of the processes that have exited meanwhile.
+// Since returns the CPU time that was used after an earlier reading. A process that has exited meanwhile counts for its parent,
+// with all its time.
 func (a All) Since(earlier All) (used time.Duration) {
 	for pid, t := range a {
 		used += max(0, t-earlier[pid])

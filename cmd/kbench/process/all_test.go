@@ -11,7 +11,7 @@ func TestAll(t *testing.T) {
 	proc := t.TempDir()
 	set := func(pid int, name string, ticks int) {
 		dir := filepath.Join(proc, fmt.Sprint(pid))
-		stat := fmt.Sprintf("%d (%s) S 0 0 0 0 0 0 0 0 0 0 %d %d 99 99 0 0 1 0", pid, name, ticks, ticks)
+		stat := fmt.Sprintf("%d (%s) S 0 0 0 0 0 0 0 0 0 0 %d %d 0 0 0 0 1 0", pid, name, ticks, ticks)
 		if os.MkdirAll(dir, 0o755) != nil || os.WriteFile(dir+"/stat", []byte(stat), 0o644) != nil {
 			t.Fatal("cannot write", dir)
 		}

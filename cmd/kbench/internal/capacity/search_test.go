@@ -157,6 +157,7 @@ func TestNamesTheLimit(t *testing.T) {
 		}
 	}
 	lingers := func(s *report.Step) { s.P99 += 20 * time.Millisecond }
+	smallBuffer := model{limit: 9000, fixed: true, local: true, buffered: 2, adjust: cpu(1, 99)}
 	onlyConsumers := func(s *report.Step) { s.OnlyConsumers = s.Behind }
 	for name, tt := range map[string]struct {
 		model         model
@@ -172,7 +173,7 @@ func TestNamesTheLimit(t *testing.T) {
 		"harmless CPU quota":  {model{limit: 9000, adjust: quota(3, 0.04)}, 0, report.LimitCluster, "of its quota of 0.05"},
 		"shared CPU quota":    {model{limit: 9000, adjust: quota(457, 0.01)}, 0, report.LimitUnknown, "share that quota"},
 		"late by the margin":  {model{limit: 9000, adjust: slightlyLate}, 0, report.LimitUnknown, "ran late by 8ms"},
-		"small buffer":        {model{limit: 9000, fixed: true, local: true, buffered: 2, adjust: cpu(1, 99)}, 0, report.LimitUnknown, "--buffered"},
+		"small buffer":        {smallBuffer, 0, report.LimitUnknown, "--buffered"},
 		"late":                {model{limit: 9000, adjust: late(10)}, 0, report.LimitKbench, "ran late by 1s"},
 		"late on shared CPUs": {model{limit: 9000, local: true, adjust: late(99)}, 0, report.LimitUnknown, "a machine of its own"},
 		"linger":              {model{limit: 9000, linger: 20 * time.Millisecond, adjust: lingers}, 0, report.LimitKbench, "--linger"},

@@ -14,7 +14,8 @@ func TestEveryStepIsDrawn(t *testing.T) {
 		return &Step{Rate: rate, BytesPerSecond: 1e3 * rate, Producers: producers, Long: long, Sustained: sustained, P99: time.Millisecond}
 	}
 	c := &Capacity{RecordsPerSecond: 2740, Producers: 8, P99Bound: time.Second, Steps: []*Step{
-		step(2000, 4, false, false), step(2000, 4, false, false), step(8720, 8, false, true), step(3000, 8, true, false), step(2740, 8, true, true),
+		step(2000, 4, false, false), step(2000, 4, false, false), step(8720, 8, false, true),
+		step(3000, 8, true, false), step(2740, 8, true, true),
 	}}
 	charts, points := NewCharts(""), map[string]int{}
 	charts.AddSteps("", 0, c)
@@ -64,8 +65,8 @@ func TestOwnLimits(t *testing.T) {
 		"late by its quota":     {Lateness{60 * ms, 90 * ms}, 9, "in 9 of 100 periods"},
 		"one pause in an hour":  {Lateness{ms, 2 * time.Second}, 0, "and 2s at most"},
 	} {
-		r := Result{Lateness: &c.late, CPUQuota: &machine.Throttling{Cores: 0.1, Periods: 100, Throttled: c.throttled}, Produce: &Flow{TargetRate: 1}}
-		r.Client.Cores = 0.1
+		r := Result{Lateness: &c.late, Client: Cost{Cores: 0.1}, Produce: &Flow{TargetRate: 1}}
+		r.CPUQuota = &machine.Throttling{Cores: 0.1, Periods: 100, Throttled: c.throttled}
 		r.Produce.Latency.Count, r.Produce.Latency.P99 = 1, 100*ms
 		r.WarnOfOwnLimits()
 		if got := strings.Join(r.Warnings, ""); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {

@@ -24,7 +24,8 @@ const (
 	longPause  = 500 * time.Millisecond
 )
 
-// Lateness says how late kbench has woken up for a fixed schedule that does not depend on the cluster. Latencies at a fixed rate include it.
+// Lateness says how late kbench has woken up for a fixed schedule that does not depend on the cluster.
+// Latencies at a fixed rate include it.
 type Lateness struct {
 	P99 time.Duration `json:"p99_ns"`
 	Max time.Duration `json:"max_ns"`
@@ -40,8 +41,8 @@ func (l *Lateness) Explains(p99 time.Duration) bool { return l != nil && 2*l.P99
 // Starved reports whether kbench spent much of its time waiting for its CPU quota, which may be nil.
 func Starved(quota *machine.Throttling) bool { return quota != nil && quota.Share() >= starvedShare }
 
-// UsesQuota reports whether kbench, with the given cores, has used nearly all of its CPU quota. If not, that is shared with other processes,
-// such as a broker in the same container.
+// UsesQuota reports whether kbench, with the given cores, has used nearly all of its CPU quota. If not, that is shared with other
+// processes, such as a broker in the same container.
 func UsesQuota(quota *machine.Throttling, cores float64) bool {
 	return quota != nil && cores >= ownShare*quota.Cores
 }
