@@ -93,10 +93,10 @@ func newRootCommand() *cobra.Command {
 	}
 	usage.PlainSwitches(root)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
-	addGroup(root, "Answer a question:", newCapacityCommand(), newCompareCommand())
-	addGroup(root, "Run one workload:", newE2ECommand(), newProduceCommand(), newConsumeCommand(), newRunCommand())
-	addGroup(root, "Scenarios, data and results:", newScenariosCommand(), newReportCommand(), newEventsCommand())
-	addGroup(root, "For developers of brokers:", newRebalanceCommand(), newCompactCommand(), newLimitsCommand(), newFloorCommand())
+	addGroup(root, "Commands that answer a question:", newCapacityCommand(), newCompareCommand())
+	addGroup(root, "Commands that run one workload:", newE2ECommand(), newProduceCommand(), newConsumeCommand(), newRunCommand())
+	addGroup(root, "Commands for scenarios, data and results:", newScenariosCommand(), newReportCommand(), newEventsCommand())
+	addGroup(root, "Commands for developers of brokers:", newRebalanceCommand(), newCompactCommand(), newLimitsCommand(), newFloorCommand())
 	return root
 }
 
