@@ -409,6 +409,7 @@ func TestRefusedAutoCreationsAreLoggedOnce(t *testing.T) {
 	t.Parallel()
 	log := new(testkit.Log)
 	b := start(t, Config{Logger: logger(t, 1, log)}, "log.dirs", t.TempDir(), "default.replication.factor", "2")
+	stopLater(t, b)
 	for i := range 20 {
 		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(fmt.Sprint("t", i))}}, AllowAutoTopicCreation: true}
 		exchange[*kmsg.MetadataResponse](dialRaw(t, b), 9, req)
@@ -421,6 +422,7 @@ func TestRefusedAutoCreationsAreLoggedOnce(t *testing.T) {
 func TestAnySessionTimeout(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "group.min.session.timeout.ms", "0", "offsets.topic.replication.factor", "1")
+	stopLater(t, b)
 	cl := client(t, b)
 	req := &kmsg.JoinGroupRequest{
 		Group: "g", SessionTimeoutMillis: 1, RebalanceTimeoutMillis: 1,

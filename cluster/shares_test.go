@@ -315,6 +315,7 @@ func TestShareConsumers(t *testing.T) {
 func TestShareGroupStoresTheMarkersThatItPasses(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
+	stopLater(t, b)
 	cl := client(t, b, kgo.DefaultProduceTopic("t"), kgo.TransactionalID("x"))
 	createTopic(t, cl, "t", 1, nil)
 	topic, _ := b.image().Topic("t")
@@ -339,6 +340,7 @@ func TestShareGroupStoresTheMarkersThatItPasses(t *testing.T) {
 func TestShareGroupBeyondTheLogEndWaits(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
+	stopLater(t, b)
 	cl := client(t, b, kgo.DefaultProduceTopic("t"))
 	createTopic(t, cl, "t", 1, nil)
 	topic, _ := b.image().Topic("t")
