@@ -44,6 +44,9 @@ func (g *CommitGroup) AppendRestored(l *Log, b []byte, leaderEpoch int32) error 
 // does not wait for the rounds.
 func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Wake) }
 
+// CommitDelayed is like Commit, but the rounds may first wait a little for other appends; see package commitdelay.
+func (g *CommitGroup) CommitDelayed() { g.commit((*commit.Committer).WakeDelayed) }
+
 // CommitHere is like Commit, but the caller runs the round of an idle committer, which saves two hand-offs. It must hold no lock, and
 // may wait for the disk. The records need not be durable afterwards.
 func (g *CommitGroup) CommitHere() { g.commit((*commit.Committer).Help) }

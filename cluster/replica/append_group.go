@@ -8,6 +8,9 @@ import "kserver/engine"
 //
 // The zero value is ready to use. A group is not safe for concurrent use.
 type AppendGroup struct {
+	// Delayable lets the commit round wait a little for other appends; see package commitdelay.
+	Delayable bool
+
 	commits    engine.CommitGroup
 	replicated []*Partition // their followers are not signalled yet
 	bytes      int          // appended since the last Flush
@@ -32,7 +35,11 @@ func (g *AppendGroup) added(bytes int) {
 
 // Flush starts the commit and the replication of the appends so far. It does not block.
 func (g *AppendGroup) Flush() {
-	g.commits.Commit()
+	if g.Delayable {
+		g.commits.CommitDelayed()
+	} else {
+		g.commits.Commit()
+	}
 	for _, p := range g.replicated {
 		p.followers.Signal()
 	}

@@ -15,6 +15,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/usage"
 	"kserver/cluster/configs"
+	"kserver/internal/commitdelay"
 	"kserver/internal/loglimit"
 	"kserver/netio"
 	"kserver/protocol"
@@ -71,6 +72,7 @@ type conn struct {
 	// waiting is the request that blocks the connection's next request, or nil.
 	waiting  *requestContext
 	order    order
+	producer commitdelay.Client
 	throttle throttle
 	login    *pendingLogin // nil after authentication, or if none is required
 	refused  error         // copy of Session.Announced for the loop, because a worker may be using the session
@@ -88,6 +90,7 @@ func (f *connHandler) Opened(c *netio.Conn) {
 		Principal: principal, Login: f.broker.Logins.Session(c.Listener()),
 	}}
 	k.header.Key = noRequest
+	k.producer.RoundTrip = c.RoundTrip()
 	c.Attachment = k
 	f.monitor.wake()
 	f.mu.Lock()
@@ -271,6 +274,7 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 	if api.Pipelined {
 		x.pipelined, x.delayed = true, delayed
 		k.order.pending++
+		x.req.Delayable = k.producer.Request(x.began, k.order.pending)
 		k.shard.times.BeginProduce(x.req, x.began) // no other request is pipelined
 		x.run(api)
 		if !x.done && !x.detached {

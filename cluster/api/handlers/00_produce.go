@@ -333,6 +333,8 @@ func (d *delayedProduce) append() appendStop {
 	topics := d.req.Topics
 	if len(d.resp.Topics) == 0 {
 		d.txnDenied = !d.mayTransact()
+		// The end of a transaction waits for its records. Nobody waits for a request with acks=0.
+		d.group.Delayable = d.req.TransactionID == nil && (d.r.Delayable || d.req.Acks == 0)
 	}
 	for i := max(len(d.resp.Topics)-1, 0); i < len(topics); i++ {
 		rt := &topics[i]

@@ -13,6 +13,7 @@ type Runner interface {
 	NewGroup() Group
 	// NewLoop returns a loop that calls turn after each Wake, again and again until it returns false.
 	NewLoop(turn func() (more bool)) Loop
+	NewDelay() Delay
 	// Threads returns how many goroutines may share a job that could use the wanted number.
 	Threads(wanted int) int
 	// Sleep waits for something outside the process, which follows no injected clock.

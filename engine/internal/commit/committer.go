@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/disk"
+	"kserver/internal/commitdelay"
 	"kserver/internal/histogram"
 	"kserver/internal/planted"
 	"kserver/netio/uring"
@@ -15,8 +16,8 @@ import (
 
 // Committer does group commit for the logs of one directory. A round takes all queued logs, makes
 // their writes durable together, in their segments or in the commit journal, and advances their
-// durable end offsets. Appends during a round wait for the next round, which starts as soon as it may. There
-// is no timer: under load, rounds run back to back, and a single append is synced at once.
+// durable end offsets. Appends during a round wait for the next round, which starts as soon as it may. Only if
+// all its requests are delayable may it wait for more of them; see package commitdelay.
 //
 // Rounds begin in turns; requests only enqueue. If the policy allows, a round that needs only one journal frame writes it in
 // the background, so that the next one can overlap it. Rounds always finish in order. In a round with many appends, other
@@ -28,6 +29,7 @@ type Committer struct {
 	journal *commitJournal
 	keeper  *keeper
 	loop    background.Loop
+	delay   background.Delay
 
 	turnMu  sync.Mutex // held during a turn, and by Exclude
 	failed  sync.Once
@@ -37,6 +39,8 @@ type Committer struct {
 	queue         []*State
 	queuedAt      time.Time // when the oldest queued log was enqueued
 	requests      int       // calls of Enqueue since the queue was taken: about one for each append
+	delayable     bool      // WakeDelayed was called since then
+	timing        commitdelay.Rounds
 	invalidations []invalidation
 	running       []*round // oldest first
 	spare         []*round // for their memory
@@ -53,8 +57,8 @@ type Committer struct {
 // New returns the committer of a directory. The caller calls Wake when the directory fails.
 func New(d *disk.Dir, cfg Config) *Committer {
 	c := &Committer{dir: d, cfg: cfg, syncer: syncer{d: d, threads: cfg.SyncThreads, uring: cfg.Uring && uring.Available() == nil}}
-	c.loop = d.Runner.NewLoop(c.Turn)
-	c.journal = newCommitJournal(d, &c.cfg, c.loop.Wake)
+	c.loop, c.delay = d.Runner.NewLoop(c.delayedTurn), d.Runner.NewDelay()
+	c.journal = newCommitJournal(d, &c.cfg, c.Wake)
 	c.keeper = newKeeper(c.journal)
 	return c
 }
@@ -75,14 +79,15 @@ func (c *Committer) Request(l *State) {
 // Enqueue adds l to the next round. If it returns true, the caller must wake the committer.
 func (c *Committer) Enqueue(l *State) bool {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.requests++
-	if l.committer.Load() != c || l.queued || c.stopped { // a move has synced what was written before it
-		c.mu.Unlock()
+	if l.committer.Load() != c || c.stopped { // a move has synced what was written before it
 		return false
 	}
-	c.enqueueLocked(l)
-	c.mu.Unlock()
-	return true
+	if !l.queued {
+		c.enqueueLocked(l)
+	}
+	return true // also for a log that was queued, because its round may be delayed
 }
 
 func (c *Committer) enqueueLocked(l *State) {
@@ -94,8 +99,19 @@ func (c *Committer) enqueueLocked(l *State) {
 	c.queue = append(c.queue, l)
 }
 
-// Wake makes the committer look for work. It never blocks.
-func (c *Committer) Wake() { c.loop.Wake() }
+// Wake makes the committer look for work at once. It never blocks.
+func (c *Committer) Wake() {
+	c.delay.Skip()
+	c.loop.Wake()
+}
+
+// WakeDelayed is Wake for a request whose client does not wait for it, so that the round may wait for more requests.
+func (c *Committer) WakeDelayed() {
+	c.mu.Lock()
+	c.delayable = true
+	c.mu.Unlock()
+	c.loop.Wake()
+}
 
 // Drive must be called before waiting for a round; see background.Loop.
 func (c *Committer) Drive() { c.loop.Drive() }
@@ -118,6 +134,22 @@ func (c *Committer) HandOver(l *State, to *Committer) {
 		}
 	}
 	l.committer.Store(to)
+}
+
+// delayedTurn is the committer's own Turn. It holds no lock while it waits, so that others can begin a round meanwhile.
+func (c *Committer) delayedTurn() (more bool) {
+	var delay time.Duration
+	if !c.journal.policy().slow() { // on a slow device, requests share a round anyway
+		c.mu.Lock()
+		delay = c.timing.Delay(c.dir.Clock.Now())
+		c.mu.Unlock()
+	}
+	if c.delay.Wait(delay); delay > 0 {
+		c.mu.Lock()
+		c.queuedAt = c.dir.Clock.Now() // reads must not be throttled for a wait that they did not cause
+		c.mu.Unlock()
+	}
+	return c.Turn()
 }
 
 // Turn begins one round for the queued work, and finishes it unless the next may overlap it. It returns false if there is
@@ -209,7 +241,8 @@ func (c *Committer) take(p policy) (r *round, limit int) {
 	r.logs, c.queue = c.queue, r.logs[:0]
 	r.invalidations, r.asked, r.began = c.invalidations, c.queuedAt, c.dir.Clock.Now()
 	r.threads = threads
-	c.invalidations, c.requests = nil, 0
+	c.timing.Began(r.began, c.requests, c.delayable)
+	c.invalidations, c.requests, c.delayable = nil, 0, false
 	for _, l := range r.logs {
 		l.queued = false
 	}

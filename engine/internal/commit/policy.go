@@ -99,6 +99,9 @@ func (p policy) afterStep(took time.Duration, full bool) policy {
 	return p
 }
 
+// slow reports whether the device is like a cloud volume, and not like a local disk.
+func (p policy) slow() bool { return p.latency >= slowLatency }
+
 // latencyBytes returns the bytes that take as long to write as one latency, within limits.
 func (p policy) latencyBytes(least int64) int64 {
 	return min(max(least, int64(p.latency.Seconds()*modestBandwidth)), maxSyncBytes)
@@ -122,7 +125,7 @@ func (p policy) worthAFrame(syncsSaved int, bytes int64) bool {
 // but take more operations, so there is only one while the device has a queue. A fast device gets a second one if several
 // threads share the work of a round: it would be idle during that work.
 func (p policy) framesInFlight(threads int) int {
-	if p.latency < slowLatency {
+	if !p.slow() {
 		return min(threads, 2)
 	}
 	return min(1+p.calm/calmFrames, 1+int(p.latency/slowLatency), maxFramesInFlight)
@@ -130,7 +133,7 @@ func (p policy) framesInFlight(threads int) int {
 
 // writebackBytes returns how many bytes a journaled segment collects before they are written back, if a round adds so many.
 func (p policy) writebackBytes(perRound int64) int64 {
-	if p.away || p.latency >= slowLatency {
+	if p.away || p.slow() {
 		return max(2*deviceWriteBytes, writebackRounds*perRound)
 	}
 	return max(minWritebackBytes, writebackRounds*perRound)

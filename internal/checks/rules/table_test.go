@@ -63,7 +63,7 @@ var allowed = []rule{
 		"engine/index", "engine/internal/ondisk", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch",
 	}},
-	{"engine/internal/background", nil},
+	{"engine/internal/background", []string{"netio/uring"}},
 	{"engine/internal/disk", []string{"engine/internal/background", "engine/internal/ondisk", "engine/internal/parallel", "engine/vfs"}},
 	{"engine/internal/commit", []string{
 		"engine/internal/background", "engine/internal/disk", "engine/internal/ondisk", "engine/internal/parallel",
@@ -275,7 +275,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/dialect",
+	"internal/retention", "internal/dialect", "internal/commitdelay",
 	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
