@@ -9,7 +9,7 @@ import (
 // SyncAll flushes the data of all files to disk. It submits one fdatasync per file, which the
 // kernel's workers run in parallel, waits for all of them, and stores the result for fds[i] in
 // errs[i] (nil, or an error that wraps the errno). Do not retry a failed sync: a later success does
-// not mean that the data is durable.
+// not mean that the data is durable. The exception is ECANCELED: the kernel could not start a worker, and the sync has not run.
 //
 // The ring must have no other operations in flight. A returned error means that the ring itself has
 // failed and no result can be trusted; that error is also stored in every entry of errs that got no

@@ -1,8 +1,10 @@
 package commit
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
+	"syscall"
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/vfs"
@@ -18,6 +20,7 @@ type syncer struct {
 	uring   bool
 	ring    *uring.Ring // created by the first round that needs it
 	refused bool        // the kernel refused to create a ring
+	warned  bool        // of a cancelled sync
 	fds     []int
 	errs    []error
 }
@@ -51,11 +54,25 @@ func (r *syncer) syncRound(targets []disk.SyncTarget) error {
 		return fmt.Errorf("commit ring: %w", err)
 	}
 	for i, err := range r.errs {
+		if errors.Is(err, syscall.ECANCELED) {
+			err = r.syncCancelled(&targets[i])
+		}
 		if err != nil {
 			return fmt.Errorf("sync of file %d in a commit round: %w", i, err)
 		}
 	}
 	return nil
+}
+
+// syncCancelled does a sync that io_uring has cancelled because it could not start a worker. The kernel cancels only work that has
+// not begun (io_wq_submit_work), so no error of the disk has been consumed. It uses this thread, because Go exits if it cannot start one.
+func (r *syncer) syncCancelled(t *disk.SyncTarget) error {
+	if !r.warned {
+		r.warned = true
+		r.d.Logger.Warn("io_uring cannot start a thread, so commits are slower: raise the limit on tasks (TasksMax, pids.max or ulimit -u)",
+			"dir", r.d.Path)
+	}
+	return t.Sync(r.d.FS)
 }
 
 // open creates the ring on first use and returns false if the kernel refuses. Any thread may use the
