@@ -2,6 +2,7 @@ package pagecache
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,8 +37,17 @@ type device struct {
 	rate    float64 // bytes per second that were loaded, averaged over about a second up to ratedAt
 	ratedAt time.Time
 
+	// unseenLoads counts the latest loads in a row whose pages a probe did not find right afterwards. It needs no lock.
+	unseenLoads atomic.Int64
+
 	commits Commits
 }
+
+// blindLoads is the number of unseen loads from which probes count as blind. The pages of one load may really have been evicted.
+const blindLoads = 3
+
+// blind reports whether the probes miss pages that were just read, as on ZFS, which has its own cache, and on FUSE with direct I/O.
+func (d *device) blind() bool { return d.unseenLoads.Load() >= blindLoads }
 
 // noteLoaded adds bytes to the device's rate, and lets the rate decay.
 func (d *device) noteLoaded(now time.Time, bytes int64) {

@@ -5,8 +5,8 @@
 //
 // Warmer.Ready asks the kernel whether a range is cached: cachestat(2), and preadv2(RWF_NOWAIT) of one byte
 // in the first and last page, take about 1 us. A table tracks the aligned 256 KiB pieces that are being
-// loaded, or were loaded or found recently. It decides what to read ahead and what to drop. Only on a file
-// system that supports neither call does it also stand in for the kernel's answer.
+// loaded, or were loaded or found recently. It decides what to read ahead and what to drop. It also stands in for
+// the kernel's answer on a file system that supports neither call, or where they do not find the pages that were just read.
 //
 // A cold range is loaded by background goroutines:
 //

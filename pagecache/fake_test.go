@@ -21,6 +21,7 @@ type fakeDisk struct {
 	inFlight int64
 	most     int64
 	err      error // of reads
+	blind    bool  // the probes find no page
 }
 
 const pieceTime = 100 * time.Microsecond
@@ -41,9 +42,14 @@ func (d *fakeDisk) each(fd int, off, n int64, f func(pieceKey)) {
 func (d *fakeDisk) device(int) (uint64, error) { return 1, nil }
 
 func (d *fakeDisk) resident(fd int, off int64, n int) (bool, error) {
+	return d.has(fd, off, n) && !d.blind, nil
+}
+
+// has reports whether a range is cached, even if the probes are blind.
+func (d *fakeDisk) has(fd int, off int64, n int) bool {
 	all := true
 	d.each(fd, off, int64(n), func(k pieceKey) { all = all && d.cached[k] })
-	return all, nil
+	return all
 }
 
 func (d *fakeDisk) absent(fd int, off, n int64) bool {
@@ -195,7 +201,7 @@ func (rd *reader) ask(n int64) {
 		rd.waits++
 		<-woken
 	}
-	if ok, _ := rd.r.disk.resident(rg.FD, rg.Off, rg.N); !ok && rd.r.disk.err == nil {
+	if !rd.r.disk.has(rg.FD, rg.Off, rg.N) && rd.r.disk.err == nil {
 		rd.r.t.Errorf("file %d: %d bytes at %d are not there when they are ready", rd.f.id, n, rd.off)
 	}
 	rd.off += n

@@ -169,13 +169,15 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 			loading = true
 		}
 	}
+	readers := w.streams.files[r.ID]
+	blind := len(readers) > 0 && readers[0].dev.blind()
 	w.mu.Unlock()
 	if !loading { // otherwise the range waits anyway, and a probe could start the kernel's read-ahead out of turn
 		present, err = w.probe(&r, first, last)
 	}
 	evicted := false
 	switch {
-	case errors.Is(err, ErrUnsupported):
+	case errors.Is(err, ErrUnsupported), blind && err == nil && !present:
 		present = int64(len(tracked)) > last-first
 	case err != nil: // the sender will hit this error too, and report it
 		w.stalled.Add(1)

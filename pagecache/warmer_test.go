@@ -624,3 +624,26 @@ func TestQueuedPieceIsNotProbed(t *testing.T) {
 		r.settle()
 	})
 }
+
+// On ZFS and some FUSE mounts, the probes succeed but never find a page.
+func TestBlindProbes(t *testing.T) {
+	bubble(t, Config{}, func(r *rig) {
+		const size = 64
+		r.disk.blind = true
+		f := r.newFile(size)
+		r.reader(f).through(f.size, time.Millisecond)
+		r.settle()
+		if loaded := r.Stats().WarmedBytes / mib; loaded > size+4 {
+			t.Errorf("read %d MiB to send %d", loaded, size)
+		}
+
+		// The probes count again after they have found a load, so an eviction is noticed.
+		r.disk.blind = false
+		f = r.newFile(2)
+		for range 2 {
+			r.reader(f).through(f.size, 0)
+			r.settle()
+			_ = r.disk.drop(int(f.id), 0, f.size)
+		}
+	})
+}

@@ -34,7 +34,7 @@ func (w *Warmer) work(d *device, j job) {
 		}
 		var loaded [aloneJobPieces]bool
 		var err error
-		fetched := w.cfg.disk.fetched(func() { loaded, err = w.load(&j) })
+		fetched := w.cfg.disk.fetched(func() { loaded, err = w.load(d, &j) })
 		d.commits.settle(j.bytes(), fetched, j.purpose)
 		w.mu.Lock()
 		wakes := w.doneLocked(d, &j, loaded, err)
@@ -62,7 +62,7 @@ func (w *Warmer) endLocked() {
 }
 
 // load reads the cold pieces of a job. loaded[i] is true if piece i was cold.
-func (w *Warmer) load(j *job) (loaded [aloneJobPieces]bool, err error) {
+func (w *Warmer) load(d *device, j *job) (loaded [aloneJobPieces]bool, err error) {
 	fd, err := j.file.Pin()
 	if err != nil {
 		return loaded, err
@@ -77,13 +77,24 @@ func (w *Warmer) load(j *job) (loaded [aloneJobPieces]bool, err error) {
 			}
 		}
 		if missing > 0 {
-			if err := w.cfg.disk.load(fd, j.pieces[i-missing].key.offset(), int64(missing)<<pieceShift); err != nil {
+			off := j.pieces[i-missing].key.offset()
+			if err := w.cfg.disk.load(fd, off, int64(missing)<<pieceShift); err != nil {
 				return loaded, err
 			}
+			w.checkProbes(d, fd, off)
 		}
 		missing = 0
 	}
 	return loaded, nil
+}
+
+// checkProbes notes whether a probe finds the byte at off, which has just been read.
+func (w *Warmer) checkProbes(d *device, fd int, off int64) {
+	if present, _ := w.cfg.disk.resident(fd, off, 1); present { // a probe that fails is as useless as one that misses
+		d.unseenLoads.Store(0)
+	} else {
+		d.unseenLoads.Add(1)
+	}
 }
 
 // isCold reports whether a piece is loaded on behalf of this stream, rather than being cached already.
