@@ -121,6 +121,23 @@ func (d *logDir) traffic() func() (machine.Traffic, error) {
 	return func() (machine.Traffic, error) { return disk().Traffic() }
 }
 
+// reportHiddenLimits logs why the commit budget cannot find the bandwidth of the directory's volume, if that is so. The budget
+// matters only if the journal shares that volume.
+func (d *logDir) reportHiddenLimits() {
+	cfg := &d.m.cfg
+	journalHere := cfg.JournalBytes >= MinJournalBytes && d.journalDir() == ""
+	if cfg.FS != vfs.OS || !journalHere || !slices.Contains(cfg.Dirs, d.Path) {
+		return
+	}
+	const message = "cannot detect the bandwidth of the volume: small batches are always written twice, and get at most half of it"
+	device := machine.DiskOf(d.Path)
+	if _, err := device.Traffic(); err != nil {
+		d.Logger.Info(message, "dir", d.Path, "reason", "the file system has no block device with I/O counters")
+	} else if file := device.WriteLimit(); file != "" {
+		d.Logger.Info(message, "dir", d.Path, "reason", "the device's counters do not show the I/O limit of a cgroup", "limit", file)
+	}
+}
+
 // start starts the background work of an opened directory.
 func (d *logDir) start() {
 	if err := d.Offline(); err != nil {
@@ -129,6 +146,7 @@ func (d *logDir) start() {
 	}
 	d.started = true
 	d.watchForStalls()
+	d.reportHiddenLimits()
 	d.committer.Start()
 	d.recoverer.start()
 	var makeRoom func()

@@ -3,7 +3,10 @@ package machine
 import (
 	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -58,4 +61,33 @@ func (d Disk) Traffic() (Traffic, error) {
 	return Traffic{
 		Operations: f[0] + f[4], Read: f[2] * sectorBytes, Written: f[6] * sectorBytes, Took: time.Duration(f[3]+f[7]) * time.Millisecond,
 	}, nil
+}
+
+// WriteLimit returns the file that limits this process's writes to the device, in its cgroup (version 1 or 2) or an ancestor, or "".
+// Writes wait for such a limit before they reach the device, so Traffic does not show it.
+func (d Disk) WriteLimit() string { return d.writeLimit("/") }
+
+// writeLimit is WriteLimit with the file systems mounted at root.
+func (d Disk) writeLimit(root string) string {
+	numberFile := string(d) + "/dev"
+	if _, err := os.Stat(string(d) + "/partition"); err == nil { // limits apply to the whole disk
+		numberFile = string(d) + "/../dev"
+	}
+	number, _ := os.ReadFile(numberFile) // without a device, no line matches
+	for group := range cgroups(root, "blkio") {
+		files := []string{"blkio.throttle.write_bps_device", "blkio.throttle.write_iops_device"}
+		if group.unified {
+			files = []string{"io.max"}
+		}
+		for _, file := range files {
+			for line := range strings.Lines(group.read(file)) {
+				device, limits, _ := strings.Cut(line, " ")
+				onlyReads := strings.Contains(limits, "wbps=max") && strings.Contains(limits, "wiops=max")
+				if device == string(bytes.TrimSpace(number)) && !onlyReads {
+					return filepath.Join(group.dir, file)
+				}
+			}
+		}
+	}
+	return ""
 }

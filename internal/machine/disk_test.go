@@ -1,7 +1,9 @@
 package machine
 
 import (
+	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 )
@@ -24,6 +26,34 @@ func TestTraffic(t *testing.T) {
 	for _, path := range []string{"/proc/self", "/does/not/exist"} {
 		if got, err := DiskOf(path).Traffic(); err == nil {
 			t.Errorf("%s has a device with %+v", path, got)
+		}
+	}
+}
+
+func TestWriteLimit(t *testing.T) {
+	const v1, v2 = "sys/fs/cgroup/blkio/a/blkio.throttle.write_bps_device", "sys/fs/cgroup/a/io.max"
+	for _, tc := range []struct {
+		disk, file, text string
+		limited          bool
+	}{
+		{"sda", v2, "8:16 rbps=1 wbps=max riops=max wiops=max\n8:0 rbps=max wbps=1000 riops=max wiops=max", true},
+		{"sda/sda1", v2, "8:0 rbps=max wbps=max riops=max wiops=100", true},
+		{"sda", v2, "8:0 rbps=1000 wbps=max riops=max wiops=max", false},
+		{"sda", v1, "8:0 1000", true},
+		{"sda", v1, "8:16 1000", false},
+		{"none", v1, "8:0 1000", false},
+	} {
+		root := t.TempDir()
+		for name, text := range map[string]string{
+			"proc/self/cgroup": "7:blkio:/a/b\n0::/a/b", "sda/dev": "8:0", "sda/sda1/dev": "8:1", "sda/sda1/partition": "1", tc.file: tc.text,
+		} {
+			path := filepath.Join(root, name)
+			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text+"\n"), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := Disk(filepath.Join(root, tc.disk)).writeLimit(root); (got == filepath.Join(root, tc.file)) != tc.limited {
+			t.Errorf("%+v: %q", tc, got)
 		}
 	}
 }
