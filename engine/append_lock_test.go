@@ -3,10 +3,14 @@ package engine
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"kserver/engine/vfs"
+	"kserver/internal/clock"
+	"kserver/protocol/recordbatch"
 )
 
 // An append that must not wait does nothing but write, and is refused while the lock's holder may wait for the
@@ -47,8 +51,92 @@ func TestAppendNoWait(t *testing.T) {
 	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{NoWait: true}); !errors.Is(err, ErrWouldBlock) {
 		t.Errorf("with the lock held: %v", err)
 	}
+	got := maps.Collect(m.BlockedAppends())
+	if rolls := int64(len(l.Segments()) - 1); got["roll"] != rolls || got["file"] != int64(refused)-rolls || got["lock"] != 1 {
+		t.Errorf("the reasons of %d refusals with %d rolls, and one for the lock: %v", refused, rolls, got)
+	}
 	if first := l.FirstOpenTxnOffset(); first != noOffset { // a listener calls it with the lock held
 		t.Errorf("a transaction is open at offset %d", first)
+	}
+}
+
+// countingInspector counts its calls, and returns err.
+type countingInspector struct {
+	calls int
+	err   error
+}
+
+func (c *countingInspector) Inspect(recordbatch.Batch, int64) error {
+	c.calls++
+	return c.err
+}
+
+// A refused append is repeated with a copy of the batch, a second later.
+func TestRepeatedAppendKeepsItsValidation(t *testing.T) {
+	const createTime, startMs, repeatMs = 7, 1000, 2000
+	rejection := &recordbatch.InvalidError{Kind: recordbatch.KindInvalidRecord}
+	for name, tc := range map[string]struct {
+		before, between func(*LogConfig)
+		rejection       error
+		validations     int
+		timestamp       int64
+		codec           recordbatch.Codec
+	}{
+		"a wrong timestamp in the header": {validations: 1, timestamp: createTime},
+		"log append time":                 {before: func(c *LogConfig) { c.LogAppendTime = true }, validations: 1, timestamp: repeatMs},
+		"new settings":                    {between: func(c *LogConfig) { c.LogAppendTime = true }, validations: 2, timestamp: repeatMs},
+		"rejected":                        {rejection: rejection, validations: 1},
+		"recompressed": {
+			before:      func(c *LogConfig) { c.CompressionType = recordbatch.CompressionGzip },
+			validations: 2, timestamp: createTime, codec: recordbatch.CodecGzip,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			now := clock.NewManual(time.UnixMilli(startMs))
+			m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true, Clock: now})
+			defer m.Close()
+			cfg := DefaultLogConfig()
+			if tc.before != nil {
+				tc.before(&cfg)
+			}
+			l := create(t, m, testTP, cfg)
+			appendBatch(t, l, batchSpec{ts: 1})
+			inspector := &countingInspector{err: tc.rejection}
+			o := AppendOptions{LeaderEpoch: l.LatestEpoch(), NoWait: true, Inspector: inspector, Validation: new(Validation)}
+			b := batchSpec{ts: createTime, pid: 1}.build(t)
+			b.SetMaxTimestamp(createTime - 1)
+			l.appendMu.Lock()
+			_, err := l.AppendAsLeader(b, o)
+			l.appendMu.Unlock()
+			if !errors.Is(err, ErrWouldBlock) {
+				t.Fatalf("with the lock held: %v", err)
+			}
+
+			moved := bytes.Clone(b)
+			clear(b)
+			now.Advance((repeatMs - startMs) * time.Millisecond)
+			if tc.between != nil {
+				tc.between(&cfg)
+				l.SetConfig(cfg)
+			}
+			o.NoWait = false
+			info, err := l.AppendAsLeader(moved, o)
+			if !errors.Is(err, tc.rejection) || inspector.calls != tc.validations {
+				t.Fatalf("%v after %d validations", err, inspector.calls)
+			}
+			if err != nil {
+				return
+			}
+			read, err := l.Read(info.FirstOffset, 1<<20, l.LogEndOffset(), true)
+			must(t, err)
+			defer read.Range.Release()
+			stored := make(recordbatch.Batch, read.Range.Len())
+			_, err = read.Range.ReadAt(stored, read.Range.Offset())
+			must(t, errors.Join(err, stored.CheckCRC()))
+			if stored.MaxTimestamp() != tc.timestamp || stored.Codec() != tc.codec {
+				t.Errorf("stored with the timestamp %d and the codec %s", stored.MaxTimestamp(), stored.Codec())
+			}
+		})
 	}
 }
 

@@ -70,6 +70,6 @@ func TestDecompressionLimit(t *testing.T) {
 func validateAs(t *testing.T, cfg *LogConfig, b []byte, limit int64) ([]byte, error) {
 	t.Helper()
 	l := &Log{}
-	v, err := l.validate(b, cfg, 1, &AppendOptions{MaxDecompressed: limit})
+	v, err := l.validateRecords(b, cfg, 1, &AppendOptions{MaxDecompressed: limit})
 	return v.Batch, err
 }

@@ -46,6 +46,7 @@ type LogManager struct {
 	producers      *producer.Budget
 	evicting       atomic.Bool  // evictProducers is scheduled
 	producerExpiry atomic.Int64 // a time.Duration
+	blockedAppends [blockReasons]atomic.Int64
 	lastConfig     atomic.Pointer[LogConfig]
 	clusterID      atomic.Pointer[string]
 	brokerEpoch    atomic.Int64 // epoch of this broker's registration; -1 until it registers

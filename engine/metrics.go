@@ -1,5 +1,7 @@
 package engine
 
+import "iter"
+
 // Counts holds the numbers of logs, segments, open files and producers.
 type Counts struct {
 	Logs int
@@ -25,4 +27,15 @@ func (m *LogManager) Counts() Counts {
 		}
 	}
 	return c
+}
+
+// BlockedAppends yields each reason for which an append can fail with ErrWouldBlock, and how many have.
+func (m *LogManager) BlockedAppends() iter.Seq2[string, int64] {
+	return func(yield func(string, int64) bool) {
+		for reason := notBlocked + 1; reason < blockReasons; reason++ {
+			if !yield(blockReasonNames[reason], m.blockedAppends[reason].Load()) {
+				return
+			}
+		}
+	}
 }

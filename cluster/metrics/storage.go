@@ -10,6 +10,10 @@ func (c *catalogue) storage(src *Sources) {
 	producers := c.gauge("log_producer_entries", "Entries of producer state: one per producer id and partition.")
 	maxProducers := c.gauge("log_producer_entries_limit", "The limit of the entries of producer state: producer.state.max.entries.")
 	evicted := c.counter("log_producer_evictions_total", "Entries of producer state that were evicted before they expired.")
+	blocked := c.counter("log_blocked_appends_total", "Appends that an event loop handed over because they might wait for the disk, "+
+		"by reason: roll (a new segment), file (one must be opened or read), space (the free space must be measured), "+
+		"lock (other work on the log may be waiting), index (an abort marker or several batches), sync (earlier segments first), "+
+		"isolation (with several disks, any write may hang; usually the loop then writes itself).", "reason")
 
 	online := c.gauge("log_dir_online", "1 while a log directory is online, 0 after it has failed. Kafka: OfflineLogDirectoryCount counts the failed directories.", "dir")
 	free := c.gauge("log_dir_free_bytes", "Free space on the file system of a log directory, in bytes.", "dir")
@@ -75,6 +79,9 @@ func (c *catalogue) storage(src *Sources) {
 		s.count(producers, int64(n.Producers))
 		s.count(maxProducers, int64(n.MaxProducers))
 		s.count(evicted, n.EvictedProducers)
+		for reason, appends := range src.Logs.BlockedAppends() {
+			s.count(blocked, appends, reason)
+		}
 		for _, d := range src.Logs.Dirs() {
 			s.flag(online, d.Err == nil, d.Path)
 			if n, size, err := src.Space(d.Path); err == nil {

@@ -169,7 +169,7 @@ func ValidateProduce(b []byte, o *ValidateOptions) (Validated, error) {
 			return Validated{}, err
 		}
 	} else {
-		o.stamp(batch, out.MaxTimestamp)
+		o.Stamp(batch, out.MaxTimestamp)
 	}
 	if o.MaxSegmentBytes > 0 && out.Batch.Size() > o.MaxSegmentBytes {
 		return Validated{}, invalid(KindRecordListTooLarge,
@@ -254,8 +254,8 @@ func (o *ValidateOptions) checkBatch(b Batch) error {
 	return nil
 }
 
-// stamp corrects the timestamp fields of a batch that is not rebuilt.
-func (o *ValidateOptions) stamp(b Batch, maxTs int64) {
+// Stamp corrects the timestamp fields of a valid batch that is not rebuilt, as ValidateProduce does. maxTs is Validated.MaxTimestamp.
+func (o *ValidateOptions) Stamp(b Batch, maxTs int64) {
 	switch {
 	case o.LogAppendTime:
 		b.SetLogAppendTime(o.NowMs)

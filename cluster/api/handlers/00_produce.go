@@ -40,7 +40,7 @@ const adminClientID = "__admin_client"
 // requests with many bytes or partitions, batches that are large when decompressed or must be
 // recompressed, and appends that may wait for the disk, such as those that load a log or roll a segment.
 // A small request is first retried as a light task, so that records that merely compress well do not queue
-// behind truly expensive ones.
+// behind truly expensive ones. A batch that the loop has validated is not validated again.
 //
 // A batch's compression ratio is known only after decompression, and the loop discards its work on a
 // batch that exceeds the limit. A producer's batches are alike, so the loop does not try if the
@@ -115,6 +115,9 @@ type delayedProduce struct {
 	budget int64
 	// highRatio is set if an appended batch exceeded produceLoopRatio.
 	highRatio bool
+	// validation is that of the batch at which the appends have stopped. It holds for the topic as it was in validatedFor.
+	validation   engine.Validation
+	validatedFor *replica.Topic
 	// batches counts the accepted batches of each topic in resp. backToBack is the result of usage.Meter.Produced.
 	batches    []usage.Batches
 	backToBack bool
@@ -374,6 +377,9 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	if err == nil {
 		p, err = topic.Partition(rp.Index)
 	}
+	if topic != d.validatedFor { // another batch, or the topic's rules for schemas may have changed
+		d.validation, d.validatedFor = engine.Validation{}, topic
+	}
 	budget := d.budget
 	limit, ok := d.allow(p, rp.Records)
 	if !ok {
@@ -411,6 +417,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		}
 	}
 	d.resp.Topics[i].Partitions = append(d.resp.Topics[i].Partitions, part)
+	d.validation, d.validatedFor = engine.Validation{}, nil
 	return appendStop{}
 }
 
@@ -419,6 +426,9 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 func (d *delayedProduce) allow(p *replica.Partition, records []byte) (limit int64, ok bool) {
 	if d.stage == stageHeavy {
 		return 0, true
+	}
+	if d.validation.Done() {
+		return d.budget, true // the limit applies only if the topic's settings have just changed
 	}
 	batch, _, err := recordbatch.Next(records)
 	if err != nil || batch.Codec() == recordbatch.CodecNone || p != nil && p.Log().ChecksHeaderOnly(records) {
@@ -476,7 +486,7 @@ func (d *delayedProduce) appendBatch(
 ) (engine.AppendInfo, error) {
 	req := &d.req
 	o := engine.AppendOptions{
-		Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit,
+		Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit, Validation: &d.validation,
 		NoWait: d.stage <= stageAttempt, MayHang: d.stage == stageAttempt,
 	}
 	switch {

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -22,7 +23,8 @@ import (
 // stagesConn is a connection to the leader of t-0 that records where each Produce request runs.
 type stagesConn struct {
 	adminResponder
-	t       *testing.T
+	t       testing.TB
+	logs    *engine.LogManager
 	b       *Broker
 	client  Client
 	request *Request
@@ -35,15 +37,15 @@ type produceCost struct {
 	tasks      []int64 // the memory estimates of the worker tasks
 }
 
-func newStagesConn(t *testing.T) *stagesConn {
+func newStagesConn(t testing.TB) *stagesConn { return newStagesConnOn(t, vfs.NewMem(), "/data") }
+
+func newStagesConnOn(t testing.TB, fsys vfs.FS, dir string) *stagesConn {
 	now := clock.NewManual(time.Unix(1_700_000_000, 0))
-	logs, err := engine.OpenLogManager(engine.Config{
-		Dirs: []string{"/data"}, FS: vfs.NewMem(), Clock: now, Stepped: true, DiskReserveBytes: -1,
-	})
+	logs, err := engine.OpenLogManager(engine.Config{Dirs: []string{dir}, FS: fsys, Clock: now, Stepped: true, DiskReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &stagesConn{t: t, b: newAdminBroker(t, nil), client: Client{From: Clients, Principal: protocol.Anonymous}}
+	c := &stagesConn{t: t, logs: logs, b: newAdminBroker(t, nil), client: Client{From: Clients, Principal: protocol.Anonymous}}
 	c.done = make(chan error, 1)
 	c.b.Quotas = quota.NewManager()
 	c.b.Replicas = replica.NewManager(replica.Config{NodeID: 1, Logs: logs, Clock: now, Logger: slog.New(slog.DiscardHandler)})
@@ -61,30 +63,57 @@ func newStagesConn(t *testing.T) *stagesConn {
 	return c
 }
 
+// Hold moves the body and overwrites its old place, as a connection may.
 func (c *stagesConn) Hold(body []byte) []byte {
 	c.cost.loopBudget = produceLoopDecompressed - c.request.produce.budget
-	return body
+	moved := slices.Clone(body)
+	clear(body)
+	return moved
+}
+
+// changeSettings changes the settings of t-0, and returns its log.
+func (c *stagesConn) changeSettings(change func(*engine.LogConfig)) *engine.Log {
+	p, err := c.b.Replicas.Partition("t", 0)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	cfg := p.Log().Config()
+	change(&cfg)
+	p.Log().SetConfig(cfg)
+	return p.Log()
 }
 
 // NoResponse ends a request with acks=0 whose appends all succeeded.
 func (c *stagesConn) NoResponse() { c.done <- nil }
 
+// produceRequest encodes a request with one entry of t-0 for each batch.
+func produceRequest(acks int16, batches ...[]byte) (protocol.RequestHeader, []byte) {
+	topic := kmsg.ProduceRequestTopic{Topic: "t"}
+	for _, batch := range batches {
+		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: batch})
+	}
+	req := kmsg.ProduceRequest{Version: 9, Acks: acks, Topics: []kmsg.ProduceRequestTopic{topic}}
+	return protocol.RequestHeader{Key: req.Key(), Version: req.Version}, req.AppendTo(nil)
+}
+
+// tryProduce sends a request with acks=0, and returns the error that closes the connection.
+func (c *stagesConn) tryProduce(batches ...[]byte) error {
+	header, body := produceRequest(0, batches...)
+	c.cost, c.request = produceCost{}, NewRequest(header, body, &c.client, c, slog.New(slog.DiscardHandler))
+	handle00Produce(c.b, c.request)
+	return <-c.done
+}
+
 func (c *stagesConn) produce(batch []byte) produceCost {
 	c.t.Helper()
-	req := kmsg.ProduceRequest{
-		Version: 9, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}},
-	}
-	header := protocol.RequestHeader{Key: req.Key(), Version: req.Version}
-	c.cost, c.request = produceCost{}, NewRequest(header, req.AppendTo(nil), &c.client, c, slog.New(slog.DiscardHandler))
-	handle00Produce(c.b, c.request)
-	if err := <-c.done; err != nil {
+	if err := c.tryProduce(batch); err != nil {
 		c.t.Fatal(err)
 	}
 	return c.cost
 }
 
 // batchWithRatio returns a batch that has about size bytes and compresses by about ratio.
-func batchWithRatio(t *testing.T, codec recordbatch.Codec, size, ratio int) []byte {
+func batchWithRatio(t testing.TB, codec recordbatch.Codec, size, ratio int) []byte {
 	value, random := make([]byte, size*ratio), rand.New(rand.NewPCG(1, 2))
 	for i := range size {
 		value[i] = byte(random.Uint32())
@@ -141,13 +170,7 @@ func TestHeaderOnlyNeedsNoWorker(t *testing.T) {
 	if got := c.produce(batch); len(got.tasks) != 1 {
 		t.Fatalf("with full validation: %+v", got)
 	}
-	p, err := c.b.Replicas.Partition("t", 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg := p.Log().Config()
-	cfg.HeaderOnly = true
-	p.Log().SetConfig(cfg)
+	c.changeSettings(func(cfg *engine.LogConfig) { cfg.HeaderOnly = true })
 	recordbatch.Batch(batch).SetBaseOffset(0)
 	if got := c.produce(batch); len(got.tasks) != 0 {
 		t.Errorf("with header-only validation: %+v", got)
@@ -163,5 +186,57 @@ func TestAppendsOffTheLoopAreMetered(t *testing.T) {
 	}
 	if c.produce(batchWithRatio(t, recordbatch.CodecGzip, 16<<10, 30)); c.request.use.resumed == 0 {
 		t.Error("the worker's time does not count toward request_percentage")
+	}
+}
+
+// A light task must not decompress zstd. So one such task is enough only if it keeps the loop's validation.
+func TestBlockedAppendIsNotValidatedAgain(t *testing.T) {
+	c := newStagesConn(t)
+	batch := batchWithRatio(t, recordbatch.CodecZstd, 500, 4)
+	log := c.changeSettings(func(cfg *engine.LogConfig) { cfg.SegmentBytes = len(batch) }) // each append rolls
+	if got := c.produce(batch); !slices.Equal(got.tasks, []int64{produceLightDecompressed}) || log.LogEndOffset() != 2 {
+		t.Errorf("%+v, and the log ends at %d", got, log.LogEndOffset())
+	}
+
+	corrupt := slices.Clone(batch)
+	corrupt[len(corrupt)-1]++
+	if err := c.tryProduce(batch, corrupt); err == nil || log.LogEndOffset() != 3 {
+		t.Errorf("a corrupt batch after a blocked one: %v, and the log ends at %d", err, log.LogEndOffset())
+	}
+}
+
+// BenchmarkProduce measures a request with acks=all from its bytes to those of its response, without a socket. The topic
+// is not synced, so that the device does not hide the work.
+func BenchmarkProduce(b *testing.B) {
+	for _, tc := range []struct {
+		name        string
+		codec       recordbatch.Codec
+		size, ratio int
+	}{
+		{"100B", recordbatch.CodecNone, 100, 1},
+		{"16KiB", recordbatch.CodecNone, 16 << 10, 1},
+		{"8KiB-lz4", recordbatch.CodecLZ4, 8 << 10, 4},
+	} {
+		b.Run(tc.name, func(b *testing.B) {
+			c := newStagesConnOn(b, vfs.OS, b.TempDir())
+			defer c.logs.Close()
+			log := c.changeSettings(func(cfg *engine.LogConfig) { cfg.FlushMessages = math.MaxInt64 })
+			header, sent := produceRequest(-1, batchWithRatio(b, tc.codec, tc.size, tc.ratio))
+			body := make([]byte, len(sent))
+			b.SetBytes(int64(len(sent)))
+			b.ReportAllocs()
+			for b.Loop() {
+				copy(body, sent) // an append changes the batch
+				c.bytes, c.cost.tasks = c.bytes[:0], c.cost.tasks[:0]
+				c.request.Reset(header, body, &c.client)
+				handle00Produce(c.b, c.request)
+				if err := <-c.done; err != nil {
+					b.Fatal(err)
+				}
+			}
+			if got := log.HighWatermark(); got != int64(b.N)+1 {
+				b.Fatalf("the high watermark is %d after %d requests", got, b.N+1)
+			}
+		})
 	}
 }

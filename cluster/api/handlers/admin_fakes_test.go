@@ -42,7 +42,7 @@ func (anySettings) Check(*metadata.MetadataImage, metadata.ConfigResource, map[s
 
 // newAdminBroker returns a broker with a controller and a configuration, but no storage. Its metadata
 // starts with the records in first.
-func newAdminBroker(t *testing.T, change func(*controller.Config), first ...metadata.Record) *Broker {
+func newAdminBroker(t testing.TB, change func(*controller.Config), first ...metadata.Record) *Broker {
 	t.Helper()
 	cfg, err := configs.ParseBroker(configs.FlagSetting("node.id", "1"), configs.FlagSetting("num.partitions", "4"),
 		configs.FlagSetting("max.request.partition.size.limit", "6"))

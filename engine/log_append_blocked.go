@@ -1,0 +1,63 @@
+package engine
+
+import (
+	"kserver/engine/vfs"
+	"kserver/protocol/recordbatch"
+)
+
+// blockReason says why an append needs more than a write to the page cache.
+type blockReason uint8
+
+const (
+	notBlocked         blockReason = iota
+	blockedByIsolation             // the directory is isolated, so any write may hang
+	blockedByLock                  // a holder of appendMu may be waiting for the disk, or the directory has no free turn
+	blockedByIndex                 // several batches, or an abort marker, which goes to the transaction index
+	blockedByRoll                  // a new segment is due
+	blockedBySync                  // earlier segments must be durable first; see outgrownBy
+	blockedByFile                  // a file must be created or opened, or its last page read
+	blockedBySpace                 // the free space must be measured
+	blockReasons
+)
+
+// blockReasonNames are the labels of the reasons in the metrics.
+var blockReasonNames = [blockReasons]string{
+	blockedByIsolation: "isolation", blockedByLock: "lock", blockedByIndex: "index", blockedByRoll: "roll",
+	blockedBySync: "sync", blockedByFile: "file", blockedBySpace: "space",
+}
+
+// whyBlocked returns notBlocked if the append only writes to open files whose last pages are cached. f is the file of the
+// active segment. appendMu is held.
+func (l *Log) whyBlocked(a *leaderAppend, f vfs.File) blockReason {
+	b, sum := a.batches, a.batches.summary()
+	firstBytes, _ := recordbatch.PeekSize(b) // b is checked
+	switch {
+	case !l.writesBriefly(&a.AppendOptions):
+		return blockedByIsolation
+	case firstBytes < len(b) || isAbortMarker(recordbatch.Batch(b)):
+		return blockedByIndex
+	case l.mustRoll(a.cfg, sum, int64(len(b))):
+		return blockedByRoll
+	case len(l.outgrownBy(sum.last)) > 0:
+		return blockedBySync
+	case !l.activeLocked().AppendsAtOnce(f, l.nowMs()) || !l.m.fs.HasSpares():
+		return blockedByFile
+	case !l.dir().KnownToFit(len(b), l.classOf(b, leading)):
+		return blockedBySpace
+	}
+	return notBlocked
+}
+
+func isAbortMarker(b recordbatch.Batch) bool {
+	if !b.IsControl() {
+		return false
+	}
+	marker, _ := b.TxnMarker() // an unreadable marker counts as an abort
+	return !marker.Commit
+}
+
+// wouldBlock counts an append with NoWait that is refused, and returns its error.
+func (l *Log) wouldBlock(reason blockReason) error {
+	l.m.blockedAppends[reason].Add(1)
+	return ErrWouldBlock
+}
