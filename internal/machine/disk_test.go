@@ -45,7 +45,8 @@ func TestWriteLimit(t *testing.T) {
 	} {
 		root := t.TempDir()
 		for name, text := range map[string]string{
-			"proc/self/cgroup": "7:blkio:/a/b\n0::/a/b", "sda/dev": "8:0", "sda/sda1/dev": "8:1", "sda/sda1/partition": "1", tc.file: tc.text,
+			"proc/self/cgroup": "7:blkio:/a/b\n0::/a/b", tc.file: tc.text,
+			"sda/dev": "8:0", "sda/sda1/dev": "8:1", "sda/sda1/partition": "1",
 		} {
 			path := filepath.Join(root, name)
 			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text+"\n"), 0o600)); err != nil {
