@@ -71,8 +71,13 @@ func (b budget) afterSample(t machine.Traffic, elapsed time.Duration) budget {
 		at = limitOf(b.last, now)
 	}
 	confirmed := at == b.lastLimit
-	if b.last, b.lastLimit = now, at; confirmed && at == bytesLimit {
+	b.last, b.lastLimit = now, at
+	switch {
+	case confirmed && at == bytesLimit:
 		b.bandwidth = max(now.bytes, 0.95*b.bandwidth) // it falls in steps, because a steady load can look the same
+	case confirmed && at == operationsLimit && b.syncs == 0 && b.bandwidth > 0:
+		// Noise now and then looks like a limit of bytes. The real one is clearly above all that the journal alone gets through.
+		b.bandwidth = max(b.bandwidth, (1+2*steadyChange)*now.bytes)
 	}
 	full := queue && at != operationsLimit && math.Abs(now.bytes-b.bandwidth) < steadyChange*b.bandwidth
 	if b.syncs == 0 && !full { // a burst of writeback is no reason to begin

@@ -189,6 +189,24 @@ func TestBudgetCorrectsAWrongBandwidth(t *testing.T) {
 	}
 }
 
+// The counters of a volume at its limit of operations are noisy, and now and then look like a limit of bytes. The spreads are those
+// of an emulated volume.
+func TestBudgetSpendsNoScarceOperations(t *testing.T) {
+	const samples = 6000
+	random, spending := rand.New(rand.NewPCG(1, 0)), 0
+	b := budget{latency: time.Millisecond}
+	for range samples {
+		operations, bytes := 1000*(1+0.012*random.NormFloat64()), 130e6*(1+0.08*random.NormFloat64())
+		sample := machine.Traffic{Operations: int64(operations), Written: int64(bytes), Took: 10 * time.Second}
+		if b = b.afterSample(sample, time.Second); b.syncs > 0 {
+			spending++
+		}
+	}
+	if spending > samples/100 {
+		t.Errorf("it spent operations after %d of %d samples", spending, samples)
+	}
+}
+
 func TestWorthSyncing(t *testing.T) {
 	for _, c := range []struct {
 		sizes []int64

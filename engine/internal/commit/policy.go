@@ -146,9 +146,13 @@ func (p policy) step() (syncs int, bytes int64) {
 }
 
 // journalBytes returns the size at which a journal spreads each sync of a flush over enough bytes, if so many logs use it. A
-// larger journal would only take longer to replay.
+// larger journal would only take longer to replay. A slow device also counts operations, and each sync takes about three small ones.
 func (p policy) journalBytes(logs int) int64 {
-	return int64(logs) * 8 * p.latencyBytes(MinSyncBytes)
+	syncCosts := int64(8)
+	if p.slow() {
+		syncCosts = 16
+	}
+	return int64(logs) * syncCosts * p.latencyBytes(MinSyncBytes)
 }
 
 // flushPace tells a flush how far it should be, so that it takes no more of the device than it must. The journal had room
