@@ -3,7 +3,7 @@
 // available.
 //
 // It knows nothing of sockets, connections or logs; netio and the engine's
-// committer build on it.
+// committer build on it. It also has the few other system calls that need package unsafe.
 //
 //	SQE()    -> Prep...()  fill entries, nothing is sent
 //	Wait()                 one system call: submit all, wait, run completions
