@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"kserver/cmd/kbench/internal/report"
 )
 
 // Figure is a number in the result of a run.
@@ -61,6 +63,8 @@ var figures = []Figure{
 	{"e2e.p999", "end to end p99.9", "ms", "end_to_end.p999_ns", perMilli, lower},
 	{"broker.cpu_gb", "broker CPU", "s/GB", "broker.cpu_seconds_per_gb", 1, lower},
 	{"broker.cpu_record", "broker CPU", "us/record", "broker.cpu_seconds_per_million_records", 1, lower},
+	{"broker.net_cpu_gb", "broker CPU without compiler", "s/GB", "without_compiler.cpu_seconds_per_gb", 1, lower},
+	{"broker.net_cpu_record", "broker CPU without compiler", "us/record", "without_compiler.cpu_seconds_per_million_records", 1, lower},
 	{"machine.cpu_gb", "whole machine's CPU without kbench", "s/GB", "whole_machine.cpu_seconds_per_gb", 1, lower},
 	{"machine.cpu_record", "whole machine's CPU without kbench", "us/record", "whole_machine.cpu_seconds_per_million_records", 1, lower},
 	{"broker.cores", "broker CPU", "cores", "broker.cores", 1, neither},
@@ -107,7 +111,8 @@ func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
 	if f.divided() {
 		r := decoded(result)
 		r.DivideCosts()
-		result, _ = json.Marshal(map[string]any{"broker": r.Broker, "whole_machine": r.WholeMachine}) // after an error, there is no figure
+		costs := map[string]any{"broker": r.Broker, "whole_machine": r.WholeMachine, "without_compiler": withoutCompiler(r.Broker)}
+		result, _ = json.Marshal(costs) // after an error, there is no figure
 	}
 	parent := f.path[:strings.LastIndexByte(f.path, '.')+1]
 	if count, _ := lookUp(result, parent+"count"); string(count) == "0" { // earlier releases wrote a latency of 0 without samples
@@ -118,6 +123,15 @@ func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
 		return 0, false
 	}
 	return v * f.scale, true
+}
+
+// withoutCompiler returns a broker's costs per byte and per record without the share of a JVM's compiler threads. c may be nil.
+func withoutCompiler(c *report.Cost) *report.Cost {
+	if c == nil {
+		return nil
+	}
+	rest := 1 - c.CompilerShare()
+	return &report.Cost{CPUPerGB: rest * c.CPUPerGB, CPUPerMillion: rest * c.CPUPerMillion}
 }
 
 // lookUp follows a path of field names into JSON; null counts as missing.

@@ -194,7 +194,7 @@ func (c *comparison) round(ctx context.Context, round int, s *System) error {
 			return err
 		}
 	}
-	if round == 0 && c.MaxWarmUp > 0 {
+	if round == 0 && c.MaxWarmUp > 0 && !s.NoPasses {
 		return c.warmUp(ctx, s)
 	}
 	return nil

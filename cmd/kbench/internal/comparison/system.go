@@ -29,6 +29,8 @@ type System struct {
 	// Prime is the duration of each run in the unmeasured first round, for systems that need a
 	// longer warm-up; 0 uses Options.Prime.
 	Prime time.Duration `json:"prime_ns,omitempty"`
+	// NoPasses skips the passes that warm a system up until it has settled, for systems without a JIT compiler.
+	NoPasses bool `json:"no_passes,omitempty"`
 	// NoVerify skips the integrity check, for systems from which records cannot be read back.
 	NoVerify bool `json:"no_verify,omitempty"`
 	// Programs maps a command name to a program, with arguments, that runs instead of kbench. The

@@ -179,3 +179,39 @@ func TestLateRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestNoPasses(t *testing.T) {
+	var log []string
+	runs := map[bool]int{}
+	o := options(t, &log, func(_ context.Context, program []string) (json.RawMessage, string, error) {
+		runs[slices.Contains(program, "h:1")]++
+		return json.RawMessage(p50(10)), "", nil
+	})
+	var err error
+	if o.Scenario, err = scenario.Parse("model", "title model\n"+oneRun); err != nil {
+		t.Fatal(err)
+	}
+	o.Rounds, o.MaxWarmUp, o.Now, o.Systems[0].NoPasses = 3, time.Minute, time.Now, true
+	if _, err := Compare(t.Context(), o); err != nil {
+		t.Fatal(err)
+	}
+	if without, with := runs[true], runs[false]; without != 1+o.Rounds || with != without+minPasses {
+		t.Errorf("%d runs without passes, and %d with them", without, with)
+	}
+}
+
+func TestCPUWithoutCompiler(t *testing.T) {
+	const result = `{"produce":{"bytes":2000000000,"records":1000000},"broker":{"cpu_seconds":8,"compiler_seconds":2}}`
+	for name, want := range map[string]float64{"broker.cpu_gb": 4, "broker.net_cpu_gb": 3, "broker.net_cpu_record": 6} {
+		f, err := FigureOf(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := f.in(json.RawMessage(result)); got != want {
+			t.Errorf("%s is %v, want %v", name, got, want)
+		}
+		if got, ok := f.in(json.RawMessage(p50(1))); ok {
+			t.Errorf("%s is %v without a broker", name, got)
+		}
+	}
+}
