@@ -9,7 +9,6 @@
 #   kafka.sh start DIR PORT [key=value...] the same in the background; returns when it answers
 #   kafka.sh stop DIR                     SIGTERM and wait
 #   kafka.sh pid DIR                      its process id
-#   kafka.sh tool CLASS [ARGUMENT...]     run a class of org.apache.kafka.tools
 #
 # Environment: HEAP (1g), the broker's fixed heap; JAVA (java); CLUSTER_ID (random), for a new DIR; PEER_JARS, where the class path is kept
 # (default: the user's cache directory). The controller listens on PORT + 1.
@@ -20,7 +19,7 @@ java=${JAVA:-java}
 jars=${PEER_JARS:-${XDG_CACHE_HOME:-$HOME/.cache}/kbench-peer-kafka}
 
 usage() {
-	sed -n '4,12s/^# *//p' "${BASH_SOURCE[0]}" >&2
+	sed -n '4,11s/^# *//p' "${BASH_SOURCE[0]}" >&2
 	exit 2
 }
 
@@ -82,12 +81,6 @@ format() {
 	configure "$@"
 }
 
-tool() {
-	setup
-	exec "$java" -Xmx512m -XX:+UseSerialGC "-Dlog4j2.configurationFile=$here/log4j2.properties" -cp "$(cat "$jars/classpath")" \
-		"org.apache.kafka.tools.$1" "${@:2}"
-}
-
 answers() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
 run() {
@@ -134,7 +127,6 @@ setup) setup ;;
 classpath) setup; cat "$jars/classpath" ;;
 version) version ;;
 format | run | start) [ $# -ge 3 ] || usage; "$@" ;;
-tool) [ $# -ge 2 ] || usage; "$@" ;;
 stop) [ $# -eq 2 ] || usage; stop "$2" ;;
 pid) [ $# -eq 2 ] || usage; cat "$2/pid" ;;
 *) usage ;;

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,11 +29,12 @@ type runningBroker struct {
 	log     *os.File
 }
 
-// runningBrokers holds the running brokers of one scenario.
+// runningBrokers holds the running brokers of a group of scenarios.
 type runningBrokers struct {
 	dir      string
 	programs *programs
-	settings []string // key=value, for every broker
+	cold     bool // leave out the warm-up of a new JVM
+	progress io.Writer
 	list     []*runningBroker
 	unmount  []func() error
 }
@@ -45,35 +46,44 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 			return b, nil
 		}
 	}
-	b := &runningBroker{Spec: r.programs.spec(name, r.settings...), name: name}
+	b := &runningBroker{Spec: r.programs.spec(name), name: name}
 	b.Dir = filepath.Join(r.dir, name)
 	err := r.makeDir(b.Dir, brokerOf(name).volume)
 	if err != nil {
 		return nil, err
 	}
-	if brokerOf(name).tls {
-		if err := launch.WriteCertificate(b.Dir); err != nil {
-			return nil, err
-		}
-	}
 	if b.log, err = os.Create(b.Dir + ".log"); err != nil {
 		return nil, err
 	}
 	b.Output = b.log
-	if b.process, err = b.start(r.programs.relay); err != nil {
+	if b.process, err = b.start(); err != nil {
 		return nil, errors.Join(err, b.log.Close())
 	}
 	r.list = append(r.list, b)
 	if err := b.wait(ctx); err != nil {
 		return nil, fmt.Errorf("%s: %w\n%s", name, err, launch.Tail(b.log.Name(), logTailBytes))
 	}
+	if d := brokerOf(name).warmUp; d > 0 && !r.cold {
+		return b, r.warmUp(ctx, b, d)
+	}
 	return b, nil
 }
 
-// start starts the broker on a free port, or its three nodes and their relays.
-func (b *runningBroker) start(relay string) (*launch.Process, error) {
-	kind := brokerOf(b.name)
-	if !kind.three {
+// warmUp makes a new JVM compile the code that all scenarios share. Single records give it the most requests, and so few are in
+// flight that its compiler gets CPU time.
+func (r *runningBrokers) warmUp(ctx context.Context, b *runningBroker, d time.Duration) error {
+	fmt.Fprintf(r.progress, "suite: warming up %s for %v\n", b.name, d)
+	cmd := exec.CommandContext(ctx, r.programs.kbench, "e2e", "--bootstrap-server", b.Addr(), "--driver", "raw", "--temporary-topic",
+		"--partitions", "12", "--producers", "2", "--pipeline", "2", "--batch-records", "1", "--warm-up", "0s", "--duration", d.String())
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("warm up %s: %w\n%s", b.name, err, out)
+	}
+	return nil
+}
+
+// start starts the broker on a free port, or its three nodes.
+func (b *runningBroker) start() (*launch.Process, error) {
+	if !brokerOf(b.name).three {
 		if err := launch.FreePorts(&b.Port); err != nil {
 			return nil, err
 		}
@@ -83,21 +93,7 @@ func (b *runningBroker) start(relay string) (*launch.Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.Port = specs[0].Port; kind.delay == "" {
-		return launch.StartTogether(specs)
-	}
-	for i := range 3 {
-		var direct, delayed int
-		if err := launch.FreePorts(&direct, &delayed); err != nil {
-			return nil, err
-		}
-		specs[i].Command += kind.setting("inter.broker.listener.name=REPLICAS") +
-			kind.setting("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,REPLICAS:PLAINTEXT") +
-			kind.setting(fmt.Sprintf("listeners=%s,%s,REPLICAS://{host}:%d", launch.ForClients, launch.ForControllers, direct)) +
-			kind.setting(fmt.Sprintf("advertised.listeners=%s,REPLICAS://{host}:%d", launch.ForClients, delayed))
-		command := fmt.Sprintf("{binary} %s {host}:%d {host}:%d", kind.delay, delayed, direct)
-		specs = append(specs, launch.Spec{Binary: relay, Command: command})
-	}
+	b.Port = specs[0].Port
 	return launch.StartTogether(specs)
 }
 
@@ -123,20 +119,9 @@ func (r *runningBrokers) makeDir(dir string, volume bool) error {
 	return nil
 }
 
-// wait waits until the broker responds or, if it does not speak the Kafka protocol in
-// plaintext, accepts connections.
+// wait waits until the broker responds.
 func (b *runningBroker) wait(ctx context.Context) error {
-	kind := brokerOf(b.name)
-	if kind.amqp || kind.tls {
-		return b.process.Until(ctx, startTimeout, func() error {
-			c, err := net.DialTimeout("tcp", b.Addr(), time.Second)
-			if err != nil {
-				return err
-			}
-			return c.Close()
-		})
-	}
-	if kind.three {
+	if brokerOf(b.name).three {
 		return b.process.AwaitBrokers(ctx, b.Addr(), 3, startTimeout)
 	}
 	c, err := b.process.Connect(ctx, b.Addr(), startTimeout)

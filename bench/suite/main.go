@@ -1,14 +1,14 @@
-// Suite compares kserver with the peers on this machine: it builds what is needed, starts the brokers that a scenario
-// of bench/scenarios names, runs kbench compare on them, stops them, and goes on to the next. The
-// results of all scenarios gather in one directory: results.json, report.html, table.md, summary.md.
+// Suite measures the published benchmarks on this machine. It builds what is needed, starts the brokers that a scenario
+// of bench/scenarios names, and runs kbench compare on them. The results of all scenarios gather in one directory:
+// results.json, report.html, table.md, summary.md.
 //
-//	go run ./bench/suite                    everything, some minutes per scenario
+//	go run ./bench/suite                    everything, in under half an hour
 //	go run ./bench/suite --quick            everything, one short round each
-//	go run ./bench/suite ping-pong start    these scenarios; results of others stay
+//	go run ./bench/suite light start        these scenarios; results of others stay
 //	go run ./bench/suite --old ./kserver    also another build of kserver, to find regressions
 //
-// Every scenario begins with brokers on empty directories. main.go has the options and the main loop,
-// systems.go the compared systems, and brokers.go their processes. memory.go prepares the machine's memory.
+// A JVM takes long to warm up, so scenarios with the same systems share their brokers. main.go has the options and the
+// main loop, systems.go the compared systems, and brokers.go their processes. memory.go prepares the machine's memory.
 package main
 
 import (
@@ -40,27 +40,29 @@ type options struct {
 	quick    bool
 	short    bool
 	built    bool
+	cold     bool
 	rounds   int
 	duration time.Duration
 	warmUp   time.Duration
 	prime    time.Duration
-	jvmPrime time.Duration
 	touchGiB int64
-	once     bool
 	stderr   io.Writer
 	stdout   io.Writer
 }
+
+// maxWarmUp bounds the passes in which Kafka repeats a scenario until it has settled.
+const maxWarmUp = 40 * time.Second
 
 func main() { program.Main(newCommand()) }
 
 func newCommand() *cobra.Command {
 	o := new(options)
 	cmd := &cobra.Command{
-		Use: "suite [SCENARIO...]", Short: "Compare kserver with its peers on this machine",
+		Use: "suite [SCENARIO...]", Short: "Compare kserver with Kafka on this machine",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			o.stdout, o.stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			if o.quick {
-				o.rounds, o.duration, o.prime, o.short = 1, time.Second, time.Second, true
+				o.rounds, o.duration, o.prime, o.short, o.cold = 1, time.Second, time.Second, true, true
 			}
 			return o.run(cmd.Context(), names)
 		},
@@ -70,20 +72,18 @@ func newCommand() *cobra.Command {
 	f.StringVar(&o.out, "out", "", "directory for the results (default: bench/results/ and today's date)")
 	f.StringVar(&o.work, "work", "", "directory for programs and the brokers' data (default: bench/results/tmp)")
 	f.StringVar(&o.kserver, "kserver", "", "executable to measure (default: built)")
-	f.StringVar(&o.old, "old", "", "another kserver executable, measured as NAME-old beside the first system of each scenario")
+	f.StringVar(&o.old, "old", "", "another kserver executable, measured as NAME-old beside the last system of each scenario")
 	f.StringSliceVar(&o.systems, "systems", nil, "only these systems of each scenario")
 	f.BoolVar(&o.quick, "quick", false, "run one short round, as a smoke test")
 	f.BoolVar(&o.short, "short", false, "use --duration even if a scenario asks for longer runs")
 	f.BoolVar(&o.built, "built", false, "build nothing, and use the programs that are already in --work")
+	f.BoolVar(&o.cold, "cold", false, "do not warm up Kafka's JVM")
 	f.IntVar(&o.rounds, "rounds", 3, "number of measured rounds")
-	f.DurationVar(&o.duration, "duration", 4*time.Second, "measured duration of each run")
-	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
-	f.DurationVar(&o.prime, "prime", 2*time.Second, "duration of each run in the unmeasured first round")
-	f.DurationVar(&o.jvmPrime, "jvm-prime", 0, "a longer --prime for Kafka alone (default: up to 30s, by system)")
-	f.Int64Var(&o.touchGiB, "touch", 16,
-		"GiB of free memory to write to before each scenario, so that no system pays for a virtual machine's first access to memory; 0 for none")
-	f.BoolVar(&o.once, "once", false,
-		"do not repeat runs during which other processes were busy, including the kernel's writeback threads")
+	f.DurationVar(&o.duration, "duration", 3*time.Second, "measured duration of each run")
+	f.DurationVar(&o.warmUp, "warm-up", 500*time.Millisecond, "duration of unmeasured load at the start of each run")
+	f.DurationVar(&o.prime, "prime", 1500*time.Millisecond, "duration of the unmeasured first round, and of each pass of Kafka's warm-up")
+	f.Int64Var(&o.touchGiB, "touch", 8,
+		"GiB of free memory to write to before brokers start, so that none pays for a virtual machine's first access to it; 0 for none")
 	return cmd
 }
 
@@ -103,17 +103,55 @@ func (o *options) run(ctx context.Context, names []string) error {
 		return err
 	}
 	var failed []error
-	for _, s := range scenarios {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err := o.compare(ctx, s, programs); err != nil {
-			// One failed scenario must not abort a long run.
-			fmt.Fprintf(o.stderr, "suite: scenario %s: %v\n", s.Name, err)
-			failed = append(failed, fmt.Errorf("scenario %s failed", s.Name))
+	for _, group := range groupsOf(scenarios) {
+		if ctx.Err() == nil {
+			failed = append(failed, o.runGroup(ctx, group, programs))
 		}
 	}
-	return errors.Join(failed...)
+	return errors.Join(append(failed, ctx.Err())...)
+}
+
+// groupsOf returns the scenarios in groups that can share their brokers. A scenario that measures the start must have the machine
+// to itself.
+func groupsOf(scenarios []*scenario.Scenario) (groups [][]*scenario.Scenario) {
+	for _, s := range scenarios {
+		i := slices.IndexFunc(groups, func(g []*scenario.Scenario) bool {
+			return slices.Equal(g[0].Systems, s.Systems) && measuresStart(g[0]) == measuresStart(s)
+		})
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], s)
+	}
+	return groups
+}
+
+// runGroup runs scenarios on the same brokers, which begin with empty directories.
+func (o *options) runGroup(ctx context.Context, group []*scenario.Scenario, p *programs) (err error) {
+	if o.touchGiB > 0 && !measuresStart(group[0]) {
+		if err := touchMemory(o.touchGiB << 30); err != nil {
+			return fmt.Errorf("touch memory: %w", err)
+		}
+	}
+	dir, err := os.MkdirTemp(o.work, "brokers-*")
+	if err != nil {
+		return err
+	}
+	running := &runningBrokers{dir: dir, programs: p, cold: o.cold, progress: o.stderr}
+	defer func() { err = errors.Join(err, running.stop(), os.RemoveAll(dir)) }()
+	for _, s := range group {
+		if ctx.Err() != nil {
+			break
+		}
+		began := time.Now()
+		if failure := o.compare(ctx, s, running); failure != nil {
+			// One failed scenario must not abort a long run.
+			fmt.Fprintf(o.stderr, "suite: scenario %s: %v\n", s.Name, failure)
+			err = errors.Join(err, fmt.Errorf("scenario %s failed", s.Name))
+		}
+		fmt.Fprintf(o.stderr, "suite: %s took %v\n", s.Name, time.Since(began).Round(time.Second))
+	}
+	return err
 }
 
 // locate makes the directories absolute and fills in the defaults.
@@ -167,40 +205,34 @@ func readScenarios(dir string, names []string) ([]*scenario.Scenario, error) {
 
 // programs are the executables that take part.
 type programs struct {
-	kserver, kbench, start, rabbitload, volumes, relay string
-	old                                                string // empty without --old
-	peers                                              string // directory of the peers' scripts
+	kserver, kbench, start, volumes string
+	old                             string // empty without --old
+	kafka                           string // the script that runs it
 }
 
 // build builds what the scenarios need.
 func (o *options) build(ctx context.Context, scenarios []*scenario.Scenario) (*programs, error) {
 	p := &programs{
 		kserver: o.kserver, kbench: filepath.Join(o.work, "kbench"), start: filepath.Join(o.work, "start"),
-		rabbitload: filepath.Join(o.work, "rabbitload"), peers: filepath.Join(o.root, "bench", "peers"), old: o.old,
-		volumes: filepath.Join(o.work, "volumes"), relay: filepath.Join(o.work, "relay"),
+		volumes: filepath.Join(o.work, "volumes"), old: o.old, kafka: filepath.Join(o.root, "bench", "peers", "kafka.sh"),
 	}
-	builds := [][3]string{{p.kbench, ".", "./cmd/kbench"}, {p.start, ".", "./bench/start"}, {p.relay, ".", "./bench/peers/relay"}}
+	builds := [][3]string{{p.kbench, ".", "./cmd/kbench"}, {p.start, ".", "./bench/start"}}
 	if p.kserver == "" {
 		p.kserver = filepath.Join(o.work, "kserver")
 		builds = append(builds, [3]string{p.kserver, ".", "./cmd/kserver"})
 	}
-	var setUp []string
+	var needsVolumes, needsKafka bool
 	for _, s := range scenarios {
-		for _, name := range s.Systems {
+		for _, name := range o.systemsOf(s) {
 			sys, err := systemOf(name)
 			if err != nil {
 				return nil, err
 			}
-			if volumes := [3]string{p.volumes, "bench/volumes", "."}; brokers[sys.broker].volume && !slices.Contains(builds, volumes) {
-				builds = append(builds, volumes)
-			}
-			if script := brokers[sys.broker].script; script != "" && !slices.Contains(setUp, script) && o.takesPart(name) {
-				setUp = append(setUp, script)
-			}
+			needsVolumes, needsKafka = needsVolumes || brokerOf(sys.broker).volume, needsKafka || brokerOf(sys.broker).kafka
 		}
 	}
-	if slices.Contains(setUp, rabbitScript) {
-		builds = append(builds, [3]string{p.rabbitload, "bench/rabbitload", "."})
+	if needsVolumes {
+		builds = append(builds, [3]string{p.volumes, "bench/volumes", "."})
 	}
 	if o.built {
 		builds = nil
@@ -213,9 +245,9 @@ func (o *options) build(ctx context.Context, scenarios []*scenario.Scenario) (*p
 			return nil, fmt.Errorf("build %s: %w\n%s", b[2], err, out)
 		}
 	}
-	for _, script := range setUp {
-		if out, err := exec.CommandContext(ctx, filepath.Join(p.peers, script), "setup").CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%s setup: %w\n%s", script, err, out)
+	if needsKafka {
+		if out, err := exec.CommandContext(ctx, p.kafka, "setup").CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("%s setup: %w\n%s", p.kafka, err, out)
 		}
 	}
 	return p, nil
@@ -226,36 +258,24 @@ func (o *options) takesPart(name string) bool {
 	return len(o.systems) == 0 || slices.Contains(o.systems, name)
 }
 
-// compare starts the brokers of a scenario, compares the systems on them, and stops them.
-func (o *options) compare(ctx context.Context, s *scenario.Scenario, p *programs) (err error) {
-	dir, err := os.MkdirTemp(o.work, s.Name+"-*")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if o.touchGiB > 0 {
-		if err := touchMemory(o.touchGiB << 30); err != nil {
-			return fmt.Errorf("touch memory: %w", err)
-		}
-	}
-	running := &runningBrokers{dir: dir, programs: p}
-	if slices.ContainsFunc(s.Commands(), scenario.Command.HasRetention) {
-		running.settings = []string{quickRetention}
-	}
-	defer func() { err = errors.Join(err, running.stop()) }()
-	file := filepath.Join(dir, "systems.json")
+// compare compares the systems of a scenario, and starts those of their brokers that do not run yet.
+func (o *options) compare(ctx context.Context, s *scenario.Scenario, running *runningBrokers) (err error) {
+	file := filepath.Join(running.dir, "systems.json")
 	if err := o.writeSystems(ctx, s, running, file); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, p.kbench, "compare", "--systems", file, "--out", o.out, "--targets", fmt.Sprintf("--short=%t", o.short),
+	if s.Name == fullCacheScenario {
+		held, holdErr := holdMemory(fullCacheBytes)
+		defer func() { err = errors.Join(err, held.release()) }()
+		if holdErr != nil {
+			return fmt.Errorf("shrink the page cache: %w", holdErr)
+		}
+	}
+	// No run is repeated for the CPU time of other processes: the kernel's writeback and the emulated volume count as such.
+	cmd := exec.CommandContext(ctx, running.programs.kbench, "compare", "--systems", file, "--out", o.out, "--limits=false", "--max-others=0",
 		"--rounds", fmt.Sprint(o.rounds), "--duration", o.duration.String(), "--warm-up", o.warmUp.String(), "--prime", o.prime.String(),
+		"--max-warm-up", maxWarmUp.String(), fmt.Sprintf("--short=%t", o.short),
 		filepath.Join(o.root, "bench", "scenarios", s.Name+scenario.Extension))
-	if o.quick {
-		cmd.Args = append(cmd.Args, "--max-warm-up=0")
-	}
-	if o.once {
-		cmd.Args = append(cmd.Args, "--max-others=0")
-	}
 	cmd.Stdout, cmd.Stderr = o.stdout, o.stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -12,59 +13,89 @@ import (
 
 const (
 	pageBytes = 4 << 10
-	// touchChunk is how much memory is mapped and touched between two checks of the timeout.
-	touchChunk = 256 << 20
+	// chunkBytes is how much memory is mapped and touched at a time.
+	chunkBytes = 64 << 20
 	// touchTimeout bounds the touching.
-	touchTimeout = 30 * time.Second
+	touchTimeout = 10 * time.Second
+	// spareMemory is left untouched for other processes.
+	spareMemory = 1 << 30
 )
+
+// During fullCacheScenario, the page cache has only fullCacheBytes, so that a run fills it within seconds.
+const (
+	fullCacheScenario = "full-cache"
+	fullCacheBytes    = 1536 << 20
+)
+
+// heldMemory is memory that this process has written to, and that the page cache therefore cannot use.
+type heldMemory [][]byte
+
+// grow adds a chunk.
+func (h *heldMemory) grow() error {
+	m, err := unix.Mmap(-1, 0, chunkBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		return fmt.Errorf("mmap: %w", err)
+	}
+	_ = unix.Madvise(m, unix.MADV_HUGEPAGE) // it only saves page faults
+	for i := 0; i < len(m); i += pageBytes {
+		m[i] = 1
+	}
+	*h = append(*h, m)
+	return nil
+}
+
+func (h heldMemory) release() (err error) {
+	for _, m := range h {
+		err = errors.Join(err, unix.Munmap(m))
+	}
+	return err
+}
 
 // touchMemory writes to free memory, up to the given limit, and releases it. A hypervisor may back
 // a page only on first use and reclaim it when it is free, which makes that use many times more
 // expensive. A system that gets such pages for the page cache would look several times slower.
 func touchMemory(most int64) error {
-	text, err := os.ReadFile("/proc/meminfo")
-	if err != nil {
-		return err
-	}
-	free, err := freeMemory(string(text))
-	if err != nil {
-		return err
-	}
-	var chunks [][]byte
+	free, err := readMeminfo("MemFree") // the pages of the page cache have already been touched
+	var held heldMemory
 	deadline := time.Now().Add(touchTimeout)
-	for left := min(most, free); left >= touchChunk && time.Now().Before(deadline); left -= touchChunk {
-		m, err := unix.Mmap(-1, 0, touchChunk, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
-		if err != nil {
-			break // no more memory is available
-		}
-		for i := 0; i < len(m); i += pageBytes {
-			m[i] = 1
-		}
-		chunks = append(chunks, m)
+	for left := min(most, free-spareMemory); err == nil && left >= chunkBytes && time.Now().Before(deadline); left -= chunkBytes {
+		err = held.grow()
 	}
-	for _, m := range chunks {
-		if err := unix.Munmap(m); err != nil {
-			return fmt.Errorf("munmap: %w", err)
-		}
-	}
-	return nil
+	return errors.Join(err, held.release())
 }
 
-// spareMemory is left untouched for other processes.
-const spareMemory = 1 << 30
-
-// freeMemory parses /proc/meminfo and returns the free bytes minus spareMemory. The page cache does
-// not count as free, because its pages have already been touched.
-func freeMemory(meminfo string) (int64, error) {
-	for line := range strings.Lines(meminfo) {
-		rest, ok := strings.CutPrefix(line, "MemFree:")
-		if !ok {
-			continue
+// holdMemory takes all available memory except the given bytes. The kernel's limit for unwritten data is a share of the available
+// memory, so it shrinks too. The caller releases the result, also after an error.
+func holdMemory(except int64) (held heldMemory, _ error) {
+	for {
+		available, err := readMeminfo("MemAvailable")
+		if err != nil || available < except+chunkBytes {
+			return held, err
 		}
-		if f := strings.Fields(rest); len(f) > 0 {
-			kib, err := strconv.ParseInt(f[0], 10, 64)
-			return max(0, kib<<10-spareMemory), err
+		if swap, _ := readMeminfo("SwapTotal"); swap > 0 {
+			return held, errors.New("the kernel would swap out the memory that the suite holds: switch swap off")
+		}
+		if err := held.grow(); err != nil {
+			return held, err
 		}
 	}
-	return 0, fmt.Errorf("/proc/meminfo does not report free memory")
+}
+
+func readMeminfo(key string) (bytes int64, _ error) {
+	text, err := os.ReadFile("/proc/meminfo")
+	if err != nil {
+		return 0, err
+	}
+	return parseMeminfo(string(text), key)
+}
+
+// parseMeminfo returns the bytes that a line of /proc/meminfo reports.
+func parseMeminfo(meminfo, key string) (int64, error) {
+	for line := range strings.Lines(meminfo) {
+		if f := strings.Fields(line); len(f) > 1 && f[0] == key+":" {
+			kib, err := strconv.ParseInt(f[1], 10, 64)
+			return kib << 10, err
+		}
+	}
+	return 0, fmt.Errorf("/proc/meminfo does not report %s", key)
 }

@@ -2,21 +2,19 @@ package main
 
 import "testing"
 
-func TestFreeMemory(t *testing.T) {
-	for text, want := range map[string]int64{
-		"MemTotal:  9000000 kB\nMemFree:   4194304 kB\nMemAvailable: 1 kB\n": 3 << 30,
-		"MemFree: 1000 kB\n": 0,
-	} {
-		if got, err := freeMemory(text); err != nil || got != want {
-			t.Errorf("%q: %d, %v", text, got, err)
-		}
+func TestMemory(t *testing.T) {
+	if got, err := parseMeminfo("MemTotal:  9000000 kB\nMemFree:   4194304 kB\nMemAvailable: 1 kB\n", "MemFree"); err != nil || got != 4<<30 {
+		t.Errorf("%d, %v", got, err)
 	}
 	for _, bad := range []string{"", "MemFree:\n", "MemFree: x kB\n"} {
-		if _, err := freeMemory(bad); err == nil {
+		if _, err := parseMeminfo(bad, "MemFree"); err == nil {
 			t.Errorf("%q was read", bad)
 		}
 	}
-	if err := touchMemory(touchChunk); err != nil {
+	if err := touchMemory(chunkBytes); err != nil {
 		t.Error(err)
+	}
+	if held, err := holdMemory(1 << 60); err != nil || len(held) > 0 {
+		t.Errorf("%d chunks are held although less memory is available than must be left: %v", len(held), err)
 	}
 }

@@ -15,19 +15,40 @@ import (
 
 const scenarios = "../scenarios"
 
-// Every scenario parses, names only known systems, and lists kserver first.
+// Every scenario compares Kafka with kserver with write caching and with kserver synced, in that order. Every system is used.
 func TestScenarios(t *testing.T) {
 	list, err := readScenarios(scenarios, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(list) < 20 {
-		t.Errorf("only %d scenarios", len(list))
-	}
+	used := map[string]bool{}
 	for _, s := range list {
-		if !strings.HasPrefix(s.Systems[0], "kserver") {
-			t.Errorf("%s begins with %s", s.Name, s.Systems[0])
+		where := strings.TrimPrefix(s.Systems[0], "kafka")
+		if want := []string{"kafka" + where, "kserver-cache" + where, "kserver" + where}; !slices.Equal(s.Systems, want) {
+			t.Errorf("%s has the systems %q, want %q", s.Name, s.Systems, want)
 		}
+		for _, name := range s.Systems {
+			used[name] = true
+		}
+	}
+	for name, s := range systems {
+		if _, ok := brokers[s.broker]; !ok || s.durability == "" || !used[name] {
+			t.Errorf("%s has no broker, no durability or no scenario: %+v", name, s)
+		}
+	}
+	if !slices.ContainsFunc(list, func(s *scenario.Scenario) bool { return s.Name == fullCacheScenario }) {
+		t.Errorf("no scenario is named %s", fullCacheScenario)
+	}
+}
+
+func TestGroups(t *testing.T) {
+	list, err := readScenarios(scenarios, []string{"light", "full-volume", "start", "keyed"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := [][]*scenario.Scenario{{list[0], list[3]}, {list[1]}, {list[2]}}
+	if diff := cmp.Diff(want, groupsOf(list)); diff != "" {
+		t.Error(diff)
 	}
 }
 
@@ -45,30 +66,9 @@ func TestReadScenariosRefuses(t *testing.T) {
 	}
 }
 
-// Every system documents what its acknowledgement guarantees, and refers to a known broker.
-func TestSystems(t *testing.T) {
-	for name, s := range systems {
-		b, ok := brokers[s.broker]
-		if !ok || s.durability == "" || len(s.settings) == 0 {
-			t.Errorf("%s: %+v", name, s)
-		}
-		if b.amqp != (s.queue != "") {
-			t.Errorf("%s: a queue and a broker that has none, or the other way round", name)
-		}
-		if (b.script == "") == (b.binary == nil) {
-			t.Errorf("broker %s: either a script or a program of ours", s.broker)
-		}
-		if b.script != "" {
-			if st, err := os.Stat(filepath.Join("..", "peers", b.script)); err != nil || st.Mode()&0o111 == 0 {
-				t.Errorf("broker %s: %v cannot be run, %v", s.broker, b.script, err)
-			}
-		}
-	}
-}
-
-// --old adds a system that differs from the first one only in its executable.
+// --old adds a system that differs from the last one only in its executable.
 func TestOldBuild(t *testing.T) {
-	s := &scenario.Scenario{Systems: []string{"kserver", "kserver-cache", "kafka"}}
+	s := &scenario.Scenario{Systems: []string{"kafka", "kserver-cache", "kserver"}}
 	for _, c := range []struct {
 		o    options
 		want []string
@@ -94,20 +94,10 @@ func TestOldBuild(t *testing.T) {
 	}
 }
 
-func TestAdditionalSettings(t *testing.T) {
-	for name, want := range map[string]string{
-		"kserver-old": " --override a=b", "kafka": "{port} a=b", "kserver-3-2ms": " --override a=b", "kafka-3": "=100 a=b",
-	} {
-		if got := new(programs).spec(name, "a=b").Command; !strings.HasSuffix(got, want) {
-			t.Errorf("%s: %s", name, got)
-		}
-	}
-}
-
 func TestStartProgram(t *testing.T) {
-	p := &programs{kserver: "/bin/kserver", start: "/bin/start", peers: "/peers"}
+	p := &programs{kserver: "/bin/kserver", start: "/bin/start", kafka: "/peers/kafka.sh"}
 	want := []string{"/bin/start", "--binary", "/peers/kafka.sh", "--cmd", "{binary} run {dir} {port}", "--dir", "/d", "--runs", "1",
-		"--restarts=false", "--settle", "2s", "--idle", "4s", "--prepare", "{binary} format {dir} {port}"}
+		"--restarts=false", "--prepare", "{binary} format {dir} {port}"}
 	if diff := cmp.Diff(want, p.startProgram("kafka", "/d")); diff != "" {
 		t.Error(diff)
 	}
@@ -134,11 +124,11 @@ func TestLocate(t *testing.T) {
 
 // A broker that fails to start is reported with its last output, and no process is left running.
 func TestBrokerThatFails(t *testing.T) {
-	script := filepath.Join(t.TempDir(), kafkaScript)
+	script := filepath.Join(t.TempDir(), "kafka.sh")
 	if err := os.WriteFile(script, []byte("#!/bin/sh\necho no room at all\nexit 3\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	r := &runningBrokers{dir: t.TempDir(), programs: &programs{peers: filepath.Dir(script)}}
+	r := &runningBrokers{dir: t.TempDir(), programs: &programs{kafka: script}}
 	if _, err := r.get(t.Context(), "kafka"); err == nil || !strings.Contains(err.Error(), "no room at all") {
 		t.Errorf("%v", err)
 	}
