@@ -10,7 +10,7 @@
 //   - Every configuration key, environment variable and metric exists. Write keys as inline `code`.
 //   - Every link within the repository points to an existing file and heading. A packaged page links only
 //     to what release/manual.txt lists; name other files as `code`.
-//   - Measured figures match bench/results; -run TestFigures -write copies them from there.
+//   - Measured figures match bench/results, and leave out no scenario; -run 'TestFigures|TestOverview' -write copies them.
 //   - The examples of a page run in order, and print the output that the page shows.
 //
 // # How to write a page

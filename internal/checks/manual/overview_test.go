@@ -2,51 +2,61 @@ package manual
 
 import (
 	"fmt"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 )
 
-// overviewRows are the rows of the chart in README.md. The last three fields name a figure of Kafka in the result set.
-var overviewRows = []struct{ title, detail, unit, scenario, line, kafka string }{
-	{"CPU time for a record", "10,000 keyed records a second", "µs", "keyed-0012p", "broker CPU, us/record produced", "kafka"},
-	{"Latency, end to end", "p99, under the same load", "ms", "keyed-0012p", "end to end p99, ms", "kafka"},
-	{"Throughput, if Kafka syncs too", "here, longer is better", "MB/s", "fsync-016p", "produced, MB/s", "kafka-sync"},
-	{"Memory of an idle broker", "resident", "MiB", "start", "idle RSS, MiB", "kafka"},
-	{"Time to start", "until the first acknowledgement", "ms", "start", "exec to first acknowledgement, ms", "kafka"},
-	{"Wait for an acknowledgement", "p50 at a light load; only kserver syncs", "ms", "light", "produce p50, ms", "kafka"},
+// overviewRows are the rows of the chart in README.md. The last two fields name a figure, as in the manual's tables.
+var overviewRows = []struct{ title, detail, unit, scenario, figure string }{
+	{"CPU time, ordinary batches", "16 KiB at 60 MB/s; shorter is better", "s/GB", "rate-16k", "cpu"},
+	{"CPU time, keyed records", "with two groups; shorter is better", "µs/record", "keyed", "cpu-record"},
+	{"Latency at a light load", "produce p50; shorter is better", "ms", "light", "p50"},
+	{"Throughput of a burst", "16 KiB batches; longer is better", "MB/s", "speed-16k", "mb"},
+	{"Throughput, full page cache", "64 KiB batches; longer is better", "MB/s", "full-cache", "mb"},
+	{"Throughput, full cloud volume", "16 KiB batches; longer is better", "MB/s", "full-volume", "mb"},
+	{"Reading a backlog", "beside producers; longer is better", "MB/s", "backlog", "mb-reader"},
+	{"Memory of an idle broker", "resident; shorter is better", "MiB", "start", "rss"},
+	{"Time to start", "shorter is better", "ms", "start", "first-ack"},
 }
 
-// The chart in README.md shows what the result set holds. Each row has two bars, and its own scale.
+var overviewBars = [systemCount]struct{ name, colour string }{
+	{"Kafka, unsynced", "#afb8c1"}, {"kserver, write caching", "#80ccff"}, {"kserver, synced (default)", "#0969da"},
+}
+
+// The chart in README.md shows what the result set holds. Each row has three bars, and its own scale.
 func TestOverviewChart(t *testing.T) {
-	const rowHeight, barHeight, barsAt, longestBar = 56, 18, 290, 300
-	dir, err := filepath.Rel(root, filepath.Dir(onlyPlot(t)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	results := readResults(t, dir)
+	const legendHeight, rowHeight, barHeight, barsAt, longestBar, legendStep = 48, 62, 14, 260, 270, 190
+	results := readResults(t)
 	var svg strings.Builder
 	element := func(format string, args ...any) { fmt.Fprintf(&svg, format+"\n", args...) }
-	element(`<svg xmlns="http://www.w3.org/2000/svg" width="740" height="%[1]d" viewBox="0 0 740 %[1]d"`, len(overviewRows)*rowHeight+16)
+	bar := func(x, y int, width float64, colour, label string) {
+		element(`<rect x="%d" y="%d" width="%.0f" height="%d" fill="%s"/>`, x, y, width, barHeight, colour)
+		element(`<text x="%.0f" y="%d">%s</text>`, float64(x)+width+6, y+12, label)
+	}
+	element(`<svg xmlns="http://www.w3.org/2000/svg" width="740" height="%[1]d" viewBox="0 0 740 %[1]d"`,
+		legendHeight+len(overviewRows)*rowHeight)
 	element(`  font-family="Helvetica,Arial,sans-serif" font-size="13" fill="#1f2328">`)
 	element(`<rect width="100%%" height="100%%" fill="#fff"/>`)
+	for i, b := range overviewBars {
+		bar(16+i*legendStep, 14, barHeight, b.colour, b.name)
+	}
 	for i, row := range overviewRows {
-		top := 16 + i*rowHeight
-		element(`<text x="16" y="%d" font-size="14" font-weight="bold">%s</text>`, top+14, row.title)
-		element(`<text x="16" y="%d" fill="#59636e">%s</text>`, top+33, row.detail)
-		var means [2]float64
-		for j, system := range []string{"kserver", row.kafka} {
-			mean, _, _ := strings.Cut(results[row.scenario][row.line][system], " ")
-			if means[j], err = strconv.ParseFloat(mean, 64); err != nil {
-				t.Fatalf("%s of %s: %v", row.title, system, err)
-			}
+		top := legendHeight + i*rowHeight
+		element(`<text x="16" y="%d" font-size="14" font-weight="bold">%s</text>`, top+18, row.title)
+		element(`<text x="16" y="%d" fill="#59636e">%s</text>`, top+37, row.detail)
+		cells, err := results.cells(row.scenario, row.figure)
+		if err != nil {
+			t.Fatal(err)
 		}
-		for j, bar := range []struct{ name, colour string }{{"kserver", "#0969da"}, {"Kafka", "#afb8c1"}} {
-			y, width := top+j*(barHeight+2), longestBar*means[j]/max(means[0], means[1])
-			element(`<rect x="%d" y="%d" width="%.0f" height="%d" fill="%s"/>`, barsAt, y, width, barHeight, bar.colour)
-			figure := longNumber.ReplaceAllString(fmt.Sprint(means[j]), "$1,$2")
-			element(`<text x="%.0f" y="%d">%s: %s %s</text>`, barsAt+width+6, y+14, bar.name, figure, row.unit)
+		for j, c := range cells {
+			if c.mean == 0 {
+				t.Fatalf("%s: %s was not measured", row.title, overviewBars[j].name)
+			}
+			label := c.figure() + " " + row.unit
+			if c.verdict != "" {
+				label += " (" + c.verdict + ")"
+			}
+			bar(barsAt, top+j*(barHeight+2), longestBar*c.mean/max(cells[0].mean, cells[1].mean, cells[2].mean), overviewBars[j].colour, label)
 		}
 	}
 	element(`</svg>`)
