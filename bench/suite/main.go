@@ -2,7 +2,7 @@
 // of bench/scenarios names, and runs kbench compare on them. The results of all scenarios gather in one directory:
 // results.json, report.html, table.md, summary.md.
 //
-//	go run ./bench/suite                    everything, in under half an hour
+//	go run ./bench/suite                    everything, in about half an hour
 //	go run ./bench/suite --quick            everything, one short round each
 //	go run ./bench/suite light start        these scenarios; results of others stay
 //	go run ./bench/suite --old ./kserver    also another build of kserver, to find regressions
@@ -51,7 +51,7 @@ type options struct {
 }
 
 // maxWarmUp bounds the passes in which Kafka repeats a scenario until it has settled.
-const maxWarmUp = 40 * time.Second
+const maxWarmUp = 25 * time.Second
 
 func main() { program.Main(newCommand()) }
 
@@ -62,7 +62,7 @@ func newCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, names []string) error {
 			o.stdout, o.stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			if o.quick {
-				o.rounds, o.duration, o.prime, o.short, o.cold = 1, time.Second, time.Second, true, true
+				o.rounds, o.duration, o.short, o.cold = 1, time.Second, true, true
 			}
 			return o.run(cmd.Context(), names)
 		},
@@ -80,9 +80,9 @@ func newCommand() *cobra.Command {
 	f.BoolVar(&o.cold, "cold", false, "do not warm up Kafka's JVM")
 	f.IntVar(&o.rounds, "rounds", 3, "number of measured rounds")
 	f.DurationVar(&o.duration, "duration", 3*time.Second, "measured duration of each run")
-	f.DurationVar(&o.warmUp, "warm-up", 500*time.Millisecond, "duration of unmeasured load at the start of each run")
-	f.DurationVar(&o.prime, "prime", 1500*time.Millisecond, "duration of the unmeasured first round, and of each pass of Kafka's warm-up")
-	f.Int64Var(&o.touchGiB, "touch", 8,
+	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "duration of unmeasured load at the start of each run")
+	f.DurationVar(&o.prime, "prime", time.Second, "duration of the unmeasured first round, and of each pass of Kafka's warm-up")
+	f.Int64Var(&o.touchGiB, "touch", 4,
 		"GiB of free memory to write to before brokers start, so that none pays for a virtual machine's first access to it; 0 for none")
 	return cmd
 }

@@ -31,7 +31,7 @@ var brokers = map[string]broker{
 	"kserver":         {},
 	"kafka-volume":    {kafka: true, volume: true, warmUp: 35 * time.Second},
 	"kserver-volume":  {volume: true},
-	"kafka-3":         {kafka: true, three: true, warmUp: 2 * time.Minute}, // three compilers share the CPUs
+	"kafka-3":         {kafka: true, three: true, warmUp: 100 * time.Second}, // three compilers share the CPUs
 	"kserver-cache-3": {caching: true, three: true},
 	"kserver-3":       {three: true},
 }

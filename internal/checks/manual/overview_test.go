@@ -13,7 +13,7 @@ var overviewRows = []struct{ title, detail, unit, scenario, figure string }{
 	{"Latency at a light load", "produce p50; shorter is better", "ms", "light", "p50"},
 	{"Throughput of a burst", "16 KiB batches; longer is better", "MB/s", "speed-16k", "mb"},
 	{"Throughput, full page cache", "64 KiB batches; longer is better", "MB/s", "full-cache", "mb"},
-	{"Throughput, full cloud volume", "16 KiB batches; longer is better", "MB/s", "full-volume", "mb"},
+	{"Throughput, cloud volume", "16 KiB batches; longer is better", "MB/s", "full-volume", "mb"},
 	{"Reading a backlog", "beside producers; longer is better", "MB/s", "backlog", "mb-reader"},
 	{"Memory of an idle broker", "resident; shorter is better", "MiB", "start", "rss"},
 	{"Time to start", "shorter is better", "ms", "start", "first-ack"},
