@@ -257,6 +257,8 @@ func shortVerdict(verdict string) string {
 		return "equal"
 	case strings.HasPrefix(verdict, "undecided"):
 		return "undecided"
+	case strings.Contains(verdict, "kbench was late"):
+		return "client late"
 	}
 	return "no verdict"
 }

@@ -216,7 +216,7 @@ func (c *comparison) undisturbed(ctx context.Context, s *System, r *scenario.Run
 		case crowded && again < maxAgain:
 			c.say("         disturbed: other processes used %.2f cores; again", others)
 			continue
-		case slices.ContainsFunc(ended, finished.late) && again < maxAgain:
+		case slices.ContainsFunc(ended, finished.late) && again < maxAgain && !c.stayedLate(s, r.Name):
 			c.say("         %s; again", report.KbenchLate)
 			continue
 		case crowded:
@@ -225,6 +225,11 @@ func (c *comparison) undisturbed(ctx context.Context, s *System, r *scenario.Run
 		c.checkOverlap(s, ended)
 		return c.keepAll(t.round, s, ended)
 	}
+}
+
+// stayedLate reports whether kbench was late in all attempts of an earlier round. Further attempts cannot undo that warning.
+func (c *comparison) stayedLate(s *System, run string) bool {
+	return slices.ContainsFunc(c.checks, func(x Check) bool { return x.System == s.Name && x.Run == run && x.kind() == report.KbenchLate })
 }
 
 // measure runs r and its concurrent runs on a quiet system. The first result is that of r.
