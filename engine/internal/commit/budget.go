@@ -44,6 +44,8 @@ const (
 	// sampleTime is the least time between two samples of the device's traffic. After staleTime, the load is another one.
 	sampleTime = 100 * time.Millisecond
 	staleTime  = 10 * sampleTime
+	// minQueueTime is how much longer operations must take to show a queue. On a local disk, they vary by less with their sizes.
+	minQueueTime = time.Millisecond
 	// steadyChange is how much a rate at its limit may differ between two samples.
 	steadyChange = 0.03
 	// targetUse is the part of the bandwidth to aim at. It leaves room for the bursts of writeback.
@@ -65,7 +67,7 @@ func (b budget) afterSample(t machine.Traffic, elapsed time.Duration) budget {
 	now := load{float64(bytes) / elapsed.Seconds(), float64(t.Operations) / elapsed.Seconds()}
 	wait := asSmallWrite(t.Took/time.Duration(t.Operations), bytes/t.Operations)
 	b.latency = lowPercentile(b.latency, wait)
-	queue := wait > b.latency+min(b.latency, time.Millisecond)
+	queue := wait > b.latency+minQueueTime
 	at := noLimit
 	if queue {
 		at = limitOf(b.last, now)

@@ -207,6 +207,17 @@ func TestBudgetSpendsNoScarceOperations(t *testing.T) {
 	}
 }
 
+// Producers with a fixed rate write the same bytes in every sample, and a local disk's latency easily triples with their size.
+func TestBudgetTakesNoFixedRateForTheBandwidth(t *testing.T) {
+	b := budget{latency: 100 * time.Microsecond}
+	for i := range int64(10) {
+		sample := machine.Traffic{Operations: 250 + 30*(i%2), Written: 12e6, Took: sampleTime}
+		if b = b.afterSample(sample, sampleTime); b.syncs > 0 {
+			t.Fatalf("%+v", b)
+		}
+	}
+}
+
 func TestWorthSyncing(t *testing.T) {
 	for _, c := range []struct {
 		sizes []int64
