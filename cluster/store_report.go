@@ -7,6 +7,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/bucket"
+	"kserver/engine/objstore"
 	"kserver/internal/serial"
 )
 
@@ -44,6 +45,10 @@ func (n *Node) storeReport() *metadata.StoreReport {
 		if r.Misplaced {
 			r.Problem = fmt.Sprintf("%v; %s", err, bucket.Advice(err))
 		}
+		// A store that has worked before may only have an outage.
+		misconfigured := errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrNoBucket)
+		neverUsed := n.control.Image().StoreID() == "" && !n.control.Image().Rehearsal()
+		r.Misplaced = r.Misplaced || errors.Is(err, bucket.ErrIgnoresConditions) || (misconfigured && neverUsed)
 	}
 	return r
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -47,15 +46,13 @@ func isRefusal(err error) bool {
 // confirm shows the losses of a change and the way back, and fails if a person declines them. That may take longer than --timeout, so the
 // caller needs a new context.
 func (s *session) confirm(losses []command.Loss) error {
-	var topics []string
 	for _, loss := range losses {
 		s.out.note("warning: %s", visible(loss.String()))
-		topics = append(topics, loss.Topic)
 	}
 	if len(losses) == 0 {
 		return nil
 	}
-	return s.askConsent(s.noteTrims(slices.Compact(topics)) + "Continue?")
+	return s.askConsent(s.noteTrims(losses) + "Continue?")
 }
 
 // askConsent fails if a person declines. With --yes, or without a terminal, it does not ask.

@@ -7,12 +7,14 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client/command"
 	"kserver/internal/retention"
+	"kserver/protocol/operations"
 )
 
 // defaultKeys has the broker setting from which a topic inherits each of retention.Keys.
@@ -26,6 +28,9 @@ var defaultKeys = map[string]string{
 func (cc *clusterClient) losses(r resource, change configChange) (losses []command.Loss) {
 	ctx, cancel := cc.optional(cc.signals)
 	defer cancel()
+	if r.kind == kmsg.ConfigResourceTypeBroker && change.has(backupRetentionKey) {
+		losses = cc.backupLosses(change)
+	}
 	var err error
 	switch {
 	case r.kind == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(retention.Keys, change.has):
@@ -33,11 +38,29 @@ func (cc *clusterClient) losses(r resource, change configChange) (losses []comma
 			return []command.Loss{{Topic: r.name, Precision: command.Unknown, Cause: cc.explain(err).Error()}}
 		}
 	case r.kind == kmsg.ConfigResourceTypeBroker && slices.ContainsFunc(slices.Collect(maps.Values(defaultKeys)), change.has):
-		if losses, err = cc.defaultLosses(ctx, r.name, change); err != nil {
+		ofTopics, err := cc.defaultLosses(ctx, r.name, change)
+		losses = append(losses, ofTopics...)
+		if err != nil {
 			return append(losses, command.Loss{Precision: command.Unknown, Cause: cc.explain(err).Error()})
 		}
 	}
 	return losses
+}
+
+const backupRetentionKey = "remote.log.backup.retention.ms"
+
+// backupLosses returns what the bucket gives up if a change lowers backupRetentionKey.
+func (cc *clusterClient) backupLosses(change configChange) []command.Loss {
+	after, err := strconv.ParseInt(strings.TrimSpace(change.values[backupRetentionKey]), 10, 64)
+	if err != nil { // the key is unset, or the cluster refuses the value
+		after = operations.DefaultBackupRetention.Milliseconds()
+	}
+	b := cc.backups()
+	if !b.unknown && (b.point == nil || b.point.RetentionMs <= after) {
+		return nil
+	}
+	cause := "the deleted records and recovery points that are older than " + retention.Duration(after)
+	return []command.Loss{{Precision: command.Unknown, OfBackup: true, Cause: cause}}
 }
 
 func (cc *clusterClient) topicLosses(ctx context.Context, name string, change configChange) ([]command.Loss, error) {

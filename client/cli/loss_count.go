@@ -26,6 +26,9 @@ func (cc *clusterClient) countLosses(ctx context.Context, limits retention.Limit
 		}
 		losses = append(losses, c.count(t, sizes, limits.Removes())...)
 	}
+	for i := range losses {
+		losses[i].EndsTiering = !limits.Tiered
+	}
 	return losses
 }
 

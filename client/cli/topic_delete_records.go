@@ -82,7 +82,7 @@ func deleteRecords(ctx context.Context, s *session, topic string, partitions []i
 		}
 		offsets.AddOffset(topic, p, offset, -1)
 	}
-	done, undo := "could be truncated", s.cluster.backups(topic).afterTrim(topic)
+	done, undo := "could be truncated", s.cluster.backups(topic).afterTrim(command.Loss{Topic: topic}, false)
 	var answers kadm.DeleteRecordsResponses
 	var failures tally
 	if !dryRun {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/client/command"
 	"kserver/internal/retention"
 	"kserver/protocol/operations"
 )
@@ -20,6 +21,7 @@ type backups struct {
 	// kept has the topics whose records reach the bucket. unknown is true if there may be others.
 	kept    []string
 	unknown bool
+	tiered  []string // those of kept whose segments reach it
 }
 
 // maxBackupChecks bounds the topics whose settings backups reads.
@@ -44,6 +46,9 @@ func (cc *clusterClient) backups(topics ...string) (b backups) {
 		if b.unknown = b.unknown || err != nil; tiered || strings.Contains(values[retention.Policy], "compact") {
 			b.kept = append(b.kept, topic)
 		}
+		if tiered {
+			b.tiered = append(b.tiered, topic)
+		}
 	}
 	return b
 }
@@ -56,27 +61,37 @@ func (b backups) afterDeletion(topic string) string {
 	return fmt.Sprintf("To undo this, run kserver restore topic %s within remote.log.delete.grace.ms.", topic)
 }
 
-// afterTrim names the way back from a deletion of a topic's records, or returns "".
-func (b backups) afterTrim(topic string) string {
-	if !slices.Contains(b.kept, topic) || b.point.Taken.IsZero() {
+// afterTrim names the way back from a loss of a topic's records, or returns "". bySettings is false for DeleteRecords.
+func (b backups) afterTrim(loss command.Loss, bySettings bool) string {
+	if !slices.Contains(b.kept, loss.Topic) || b.point.Taken.IsZero() {
 		return ""
 	}
 	age, kept := time.Duration(b.point.AgeMs)*time.Millisecond, time.Duration(b.point.RetentionMs)*time.Millisecond
-	when := "at once, before the next recovery point"
-	if kept > age {
-		when = "before " + b.point.Taken.Add(kept).UTC().Format(time.RFC3339)
+	before := func(d time.Duration) string { return "before " + b.point.Taken.Add(d).UTC().Format(time.RFC3339) }
+	atPoint := "--at " + operations.PointTime(b.point.Taken)
+	how := atPoint + " at once, before the next recovery point"
+	switch {
+	case !b.point.KeepsDeleted:
+	case slices.Contains(b.tiered, loss.Topic) && !loss.EndsTiering:
+		how = before(age + kept)
+	case bySettings && kept > age:
+		how = atPoint + " " + before(kept)
 	}
-	return fmt.Sprintf("The backup has the records up to %v ago. To get them back, run kserver restore topic %s --as NAME --at %s %s. "+
-		"That command says so if a later point has more.",
-		age.Round(time.Second), topic, operations.PointTime(b.point.Taken), when)
+	return fmt.Sprintf("The backup has the records up to %v ago. To get them back, run kserver restore topic %s --as NAME %s.",
+		age.Round(time.Second), loss.Topic, how)
 }
 
 // noteTrims prints the way back for each topic that has one, and returns what to say of the others, or "".
-func (s *session) noteTrims(topics []string) (others string) {
+func (s *session) noteTrims(losses []command.Loss) (others string) {
+	losses = slices.CompactFunc(slices.Clone(losses), func(a, b command.Loss) bool { return a.Topic == b.Topic })
+	var topics []string
+	for _, loss := range losses {
+		topics = append(topics, loss.Topic)
+	}
 	b := s.cluster.backups(slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return topic == "" })...)
 	without := 0
-	for _, topic := range topics {
-		if undo := b.afterTrim(topic); undo != "" {
+	for _, loss := range losses {
+		if undo := b.afterTrim(loss, true); undo != "" {
 			s.out.note("%s", undo)
 		} else {
 			without++

@@ -16,6 +16,10 @@ type Loss struct {
 	Of      int64 `json:"of,omitempty"`
 	// Cause says which records these are, or why their number is unknown.
 	Cause string `json:"cause"`
+	// OfBackup is set, without a Topic, for a loss of what the bucket keeps to undo mistakes.
+	OfBackup bool `json:"of_backup,omitempty"`
+	// EndsTiering is set if the topic will no longer be tiered.
+	EndsTiering bool `json:"-"`
 }
 
 // Precision says how well a Loss is known.
@@ -40,6 +44,8 @@ func (l Loss) Compare(other Loss) int { return strings.Compare(l.Topic, other.To
 // String returns the loss as a sentence.
 func (l Loss) String() string {
 	switch {
+	case l.OfBackup:
+		return fmt.Sprintf("The backup of all topics loses %s.", l.Cause)
 	case l.Topic == "":
 		return fmt.Sprintf("Topics that could not be checked may lose records: %s.", l.Cause)
 	case l.Precision == Unknown:

@@ -18,8 +18,8 @@ const (
 	// heartbeatKey is declared in units of heartbeatUnit, rounded up.
 	heartbeatKey  = "broker.heartbeat.interval"
 	heartbeatUnit = 100 * time.Millisecond
-	// storeKey is declared by a broker that has an object store: as 2 or more if it checks the store's id, and as 3 if it also keeps
-	// older recovery points.
+	// storeKey is declared by a broker that has an object store: as 2 or more if it checks the store's id, as 3 or more if it also keeps
+	// older recovery points, and as 4 if it also keeps deleted records.
 	storeKey = "remote.log.storage"
 	// tiersAllKey is declared as 1 by a broker with log.remote.storage.enable.
 	tiersAllKey = "log.remote.storage"
@@ -72,12 +72,18 @@ func (b *Broker) DeclaredHeartbeat() (interval time.Duration, ok bool) {
 }
 
 // DeclareStore returns the feature range that declares that remote.log.storage.url is set.
-func DeclareStore() FeatureRange { return Declare(storeKey, 3) }
+func DeclareStore() FeatureRange { return Declare(storeKey, 4) }
 
 // EndsHistory reports whether the broker has a store, and runs a release that gives up the older recovery points.
 func (b *Broker) EndsHistory() bool {
 	level, hasStore := b.Declared(storeKey)
 	return hasStore && level < 3
+}
+
+// DropsDeleted reports whether the broker has a store, and runs a release that keeps deleted records only for recovery points.
+func (b *Broker) DropsDeleted() bool {
+	level, hasStore := b.Declared(storeKey)
+	return hasStore && level < 4
 }
 
 // HasStore reports whether the broker has declared an object store.

@@ -172,7 +172,7 @@ type StoreReport struct {
 	// Writes counts this process's writes of records and backups.
 	Writes int64 `json:"writes,omitempty"`
 	// Problem says why the broker may not write, or is empty. Misplaced is set if only an operator can end that: the
-	// store is not the cluster's, or the cluster is not the one that wrote to it.
+	// store is not the cluster's, the cluster is not the one that wrote to it, or the store cannot work as it is set up.
 	Problem   string `json:"problem,omitempty"`
 	Misplaced bool   `json:"misplaced,omitempty"`
 	// Refused counts the partitions that the broker does not upload, because their logs lack records that the store has.

@@ -45,6 +45,8 @@ func (c *catalogue) uploads(src *Sources) func(*sink, *Tiering) {
 	limit := c.gauge("tier_upload_max_delay_seconds", "remote.log.upload.max.delay.ms: the upload lag of an idle partition reaches this value. Absent if there is no limit.")
 	remoteBytes := c.gauge("tier_remote_bytes", "Size of the remote records of the partitions that this broker leads. Kafka: RemoteLogSizeBytes.")
 	remoteSegments := c.gauge("tier_remote_segments", "Remote segments of the partitions that this broker leads. Kafka: RemoteLogMetadataCount.")
+	history := c.gauge("tier_history_bytes", "Size of the deleted and replaced records that the bucket keeps of the partitions that this broker "+
+		"leads. A new leader counts them within a few minutes.")
 	segments := c.counter("tier_uploaded_segments_total", "Segments uploaded. Kafka: RemoteCopyRequestsPerSec.")
 	bytes := c.counter("tier_uploaded_bytes_total", "Bytes of records uploaded. Kafka: RemoteCopyBytesPerSec.")
 	expired := c.counter("tier_deleted_segments_total", "Remote segments deleted by retention or DeleteRecords. Kafka: RemoteDeleteRequestsPerSec.")
@@ -73,6 +75,7 @@ func (c *catalogue) uploads(src *Sources) func(*sink, *Tiering) {
 		}
 		s.count(remoteBytes, sum.RemoteBytes)
 		s.count(remoteSegments, int64(sum.RemoteSegments))
+		s.count(history, stats.HistoryBytes)
 		s.count(segments, stats.UploadedSegments)
 		s.count(bytes, stats.UploadedBytes)
 		s.count(expired, stats.Expired)

@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // Guard judges the changes of one request, by the policy from before the request. It remembers those that it has admitted,
@@ -118,8 +119,43 @@ func (g *Guard) admitDefaults(r metadata.ConfigResource, after map[string]string
 			}
 		}
 	}
+	if err := g.admitBackupRetention(r, after); err != nil {
+		return err
+	}
 	g.brokers = brokers
 	return nil
+}
+
+// admitBackupRetention refuses broker settings that shorten the time in which a mistake in a protected topic can be undone.
+func (g *Guard) admitBackupRetention(r metadata.ConfigResource, after map[string]string) *protocol.Error {
+	lowered := func(b *metadata.Broker) bool {
+		return b.HasStore() && backupRetention(b, after) < backupRetention(b, g.settings(r))
+	}
+	if !slices.ContainsFunc(g.image.Brokers(), lowered) {
+		return nil
+	}
+	for t := range g.image.Topics() {
+		own := g.settings(metadata.TopicResource(t.Name))
+		hasBackup := func(i inheritance) bool { return values{i.after, own}.backup() == configs.Protected }
+		err := CheckUnprotected(g.image, t.Name, "get less of "+configs.BackupRetention+", which keeps its deleted records")
+		if err != nil && slices.ContainsFunc(g.brokers, hasBackup) {
+			return err
+		}
+	}
+	return nil
+}
+
+// backupRetention returns the remote.log.backup.retention.ms of a broker with these dynamic settings.
+func backupRetention(b *metadata.Broker, dynamic map[string]string) int64 {
+	values := configs.SharedValues(b.DeclaredDefaults(), dynamic)
+	if ms, err := strconv.ParseInt(values[configs.BackupRetention], 10, 64); err == nil {
+		return ms
+	}
+	ms := operations.DefaultBackupRetention.Milliseconds()
+	if grace, err := strconv.ParseInt(values[configs.RemoteGracePeriod], 10, 64); err == nil {
+		return min(ms, grace)
+	}
+	return ms
 }
 
 // overriddenBy is settings, as if every broker also had the dynamic settings of one.

@@ -8,6 +8,8 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/tier"
 	"kserver/cluster/tier/backup"
+	"kserver/engine"
+	"kserver/internal/retention"
 )
 
 // startTiering starts the use of the object store, once, when the cluster's level allows tiered topics.
@@ -23,12 +25,28 @@ func (p *Publisher) applyTiering(before, t *metadata.Topic, cfg *configs.Topic) 
 	if p.tiering {
 		p.cfg.Tier.Apply(t, tier.Settings{
 			Enabled: cfg.Log.Tiered, CopyDisabled: cfg.CopyDisabled, DeleteOnDisable: cfg.DeleteOnDisable,
-			CopyLagMs: cfg.CopyLagMs, CopyLagBytes: cfg.CopyLagBytes,
+			CopyLagMs: cfg.CopyLagMs, CopyLagBytes: cfg.CopyLagBytes, Limits: limitsOf(&cfg.Log),
 		})
 	} else if cfg.Log.Tiered && (before == nil || !configs.Tiered(before.Configs)) {
 		p.cfg.Logger.Warn("a topic has remote.storage.enable, but this broker uploads nothing and ignores local retention: "+
 			"set "+configs.RemoteURL+", and raise kserver.version if it is below 2", "topic", t.Name)
 	}
+}
+
+// limitsOf returns which records a log keeps.
+func limitsOf(log *engine.LogConfig) retention.Limits {
+	l := retention.All
+	l.Tiered = log.Tiered
+	if log.Delete && log.RetentionMs >= 0 {
+		l.Ms = log.RetentionMs
+	}
+	if log.Delete && log.RetentionBytes >= 0 {
+		l.Bytes = log.RetentionBytes
+	}
+	if log.Compact {
+		l.CompactionLagMs, l.TombstoneMs = log.MinCompactionLagMs, log.DeleteRetentionMs
+	}
+	return l
 }
 
 // removeTiering saves what a restore needs of a deleted topic, before its replicas and its group offsets are removed.

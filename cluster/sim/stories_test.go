@@ -29,6 +29,7 @@ var stories = map[planted.Bug]func(*world){
 	planted.PointSplitsCommit: busyPoints,
 	planted.PointNotKept:      busyPoints,
 	planted.HistoryNotKept:    busyPoints,
+	planted.DeletedTooEarly:   busyPoints,
 	planted.PointMerged:       busyPoints,
 }
 

@@ -51,6 +51,7 @@ func (l *leader) fence() (err error) {
 			return err
 		}
 	}
+	next.CutDeleted()
 	if cut || rebuilt {
 		next.KeepUntil = l.latest().Add(l.m.cfg.Grace()).UnixMilli()
 	}

@@ -22,7 +22,7 @@ type leader struct {
 	gap *gapError
 	// oldest is the first segment of the first page, so that retention need not read the page.
 	oldest manifest.Segment
-	// dropped has the segments that retention has removed from the manifest, and whose objects stay for a recovery point.
+	// dropped has the segments that retention has removed from the manifest, and whose objects are still in the store.
 	dropped []manifest.Segment
 	// tail has the segments of a deleted topic that remain to be uploaded.
 	tail []*engine.Sealed
@@ -101,7 +101,7 @@ func (l *leader) releaseUploaded() {
 }
 
 // purge deletes the remote data of a topic that is no longer tiered. It leaves an empty manifest, which
-// still fences earlier leaders, and waits for the older recovery points to expire.
+// still fences earlier leaders, and waits for the records and the older recovery points to expire.
 func (l *leader) purge() (time.Duration, error) {
 	if l.written == nil {
 		if err := l.raiseStart(l.log.LocalLogStartOffset()); err != nil {
@@ -115,6 +115,7 @@ func (l *leader) purge() (time.Duration, error) {
 			if now := l.latest().UnixMilli(); !next.Empty() || next.KeepUntil == 0 || next.KeepUntil > now {
 				next.KeepUntil = now
 			}
+			next.Deleted = l.deletedBelow(&next, next.End())
 			next.Start, next.Pages, next.Tail = l.log.LogStartOffset(), nil, nil
 			err = l.write(next)
 		}
@@ -122,8 +123,12 @@ func (l *leader) purge() (time.Duration, error) {
 			return 0, l.report(OpFence, err)
 		}
 	}
-	if l.m.points.keepsBefore(time.UnixMilli(l.written.KeepUntil)) {
+	if len(l.unexpired(l.written.Deleted)) > 0 || l.m.points.keepsBefore(time.UnixMilli(l.written.KeepUntil)) {
 		return l.m.PollInterval(), nil
+	}
+	if next := *l.written; len(next.Deleted) > 0 {
+		next.Deleted = nil
+		return 0, l.report(OpRetention, l.write(next))
 	}
 	complete, err := l.sweepSome()
 	if complete {

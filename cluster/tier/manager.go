@@ -14,6 +14,7 @@ import (
 	"kserver/engine/objstore"
 	"kserver/internal/clock"
 	"kserver/internal/loglimit"
+	"kserver/internal/retention"
 	"kserver/internal/serial"
 	"kserver/internal/throttle"
 	"kserver/protocol"
@@ -54,7 +55,7 @@ type Config struct {
 	SnapshotInterval time.Duration
 	// Grace is how long objects are kept that left a manifest or a snapshot for another reason than retention.
 	Grace func() time.Duration
-	// Retention returns for how long older recovery points are kept, or byDefault if that is not set.
+	// Retention returns for how long older recovery points and deleted records are kept, or byDefault if that is not set.
 	Retention func(byDefault time.Duration) time.Duration
 	// Workers is the number of steps that run at once, on leaders and on followers each.
 	Workers int
@@ -75,6 +76,8 @@ type Settings struct {
 	DeleteOnDisable bool // remote.log.delete.on.disable
 	// CopyLagMs and CopyLagBytes are remote.copy.lag.ms and remote.copy.lag.bytes. -1 means the local retention.
 	CopyLagMs, CopyLagBytes int64
+	// Limits say which records the topic keeps.
+	Limits retention.Limits
 }
 
 // Manager runs the tiering tasks of a broker.
@@ -97,6 +100,7 @@ type Manager struct {
 	// snapshotters has the compacted partitions that this broker leads.
 	snapshotters map[manifest.Partition]*snapshotter
 	deletions    map[metadata.UUID][]*deletion
+	limits       map[metadata.UUID]retention.Limits // of all topics
 }
 
 // partition is a replica of a tiered partition on this broker.
@@ -116,7 +120,7 @@ func New(cfg Config) *Manager {
 	m := &Manager{
 		cfg: cfg, started: cfg.Clock.Now(), uploaders: newPool(cfg.Workers, cfg.Executor), readers: newPool(cfg.Workers, cfg.Executor),
 		byID: map[manifest.Partition]*partition{}, snapshotters: map[manifest.Partition]*snapshotter{},
-		deletions: map[metadata.UUID][]*deletion{},
+		deletions: map[metadata.UUID][]*deletion{}, limits: map[metadata.UUID]retention.Limits{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.SetRate(cfg.BytesPerSecond)
@@ -141,6 +145,7 @@ func (m *Manager) Apply(t *metadata.Topic, s Settings) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopDeletions(t.ID) // the topic has been restored
+	m.noteLimits(t.ID, s.Limits)
 	for i := range t.Partitions {
 		var r *replica.Partition
 		if hosted != nil && i < len(hosted.Partitions) {
@@ -178,6 +183,7 @@ func (m *Manager) assign(id manifest.Partition, r *replica.Partition, s Settings
 func (m *Manager) Remove(t *metadata.Topic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	delete(m.limits, t.ID)
 	for i := range t.Partitions {
 		id := manifest.Partition{TopicID: t.ID, Index: int32(i)}
 		m.assignSnapshots(id, nil, Settings{})

@@ -56,6 +56,8 @@ type Stats struct {
 	PointOverdue time.Duration
 	// Held is the total time for which recovery points have held acknowledgements.
 	Held time.Duration
+	// HistoryBytes is the size of the deleted and replaced records that the store keeps of the partitions that this broker leads.
+	HistoryBytes int64
 	// Refused counts the partitions that this broker does not upload, because their logs lack records that the store has.
 	Refused int
 }
@@ -143,6 +145,9 @@ func (m *Manager) Stats() Stats {
 	}
 	for _, snapshotter := range snapshotters {
 		led = append(led, snapshotter.task)
+	}
+	for _, t := range led {
+		s.HistoryBytes += t.historyBytes.Load()
 	}
 	s.Refused = len(slices.DeleteFunc(led, func(t *task) bool { return !t.refused.Load() }))
 	slices.SortFunc(s.Partitions, func(a, b Status) int {

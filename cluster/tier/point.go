@@ -24,13 +24,17 @@ type points struct {
 	*job
 
 	// Only steps use these.
-	attempt    *attempt  // that runs, or whose result the bucket lacks
-	proposed   time.Time // the Taken of the last point that this broker has proposed
-	warned     time.Time // when it last logged that a point is overdue
-	generation int64     // the last one in which it has set keepsHistory
-	begun      bool      // the stored points are known not to be outdated
+	attempt    *attempt      // that runs, or whose result the bucket lacks
+	proposed   time.Time     // the Taken of the last point that this broker has proposed
+	warned     time.Time     // when it last logged that a point is overdue
+	generation int64         // the last one in which it has set keepsHistory
+	retained   time.Duration // the retention at the last step
+	begun      bool          // the stored points are known not to be outdated
 
 	keepsHistory atomic.Bool // the result of bucket.KeepsHistory; valid once known is set
+
+	// lowered is the version of the metadata from which this broker knows that no change has lowered what a snapshot keeps.
+	lowered atomic.Int64
 
 	holding sync.Mutex // orders the beginnings and ends of holds
 	mu      sync.Mutex
@@ -84,6 +88,7 @@ func (p *points) update(generation int64) error {
 		return err
 	}
 	p.warnOfLosses(known, stored)
+	p.warnOfLessRetention()
 	history, changed := slices.Clone(stored.History), false
 	if !p.begun { // the last process may have been of an earlier release
 		if changed, err = stored.DropOutdated(p.ctx, p.m.cfg.Store, p.m.cfg.Image()); err != nil {

@@ -9,11 +9,9 @@ import (
 	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/manifest"
 	"kserver/internal/planted"
+	"kserver/internal/retention"
 	"kserver/protocol/operations"
 )
-
-// defaultRetention is the default of remote.log.backup.retention.ms in a bucket that keeps history.
-const defaultRetention = 24 * time.Hour
 
 // checkHistory finds out whether the bucket keeps history. It does from the time that the retention is first set.
 func (p *points) checkHistory(generation int64) error {
@@ -33,21 +31,35 @@ func (p *points) checkHistory(generation int64) error {
 	return err
 }
 
-// retention returns for how long a point is kept. By default that does not prolong the grace period of deleted topics.
+// retention returns for how long points and deleted records are kept. By default that does not prolong the grace period of deleted topics.
 func (p *points) retention() time.Duration {
 	if !p.keepsHistory.Load() {
 		return p.m.cfg.Retention(0)
 	}
-	return p.m.cfg.Retention(min(defaultRetention, p.m.cfg.Grace()))
+	return p.m.cfg.Retention(min(operations.DefaultBackupRetention, p.m.cfg.Grace()))
 }
 
-// hasEarlierBroker reports whether a registered broker gives up the history whenever it runs.
-func (p *points) hasEarlierBroker() bool {
-	return slices.ContainsFunc(p.m.cfg.Image().Brokers(), (*metadata.Broker).EndsHistory)
+// anyBroker reports whether f is true for a registered broker.
+func (p *points) anyBroker(f func(*metadata.Broker) bool) bool {
+	return slices.ContainsFunc(p.m.cfg.Image().Brokers(), f)
+}
+
+// noteLimits watches what the settings of a topic keep. Deleted segments stay by themselves, but what a snapshot loses stays only
+// in the last point before the change. Manager.mu is held.
+func (m *Manager) noteLimits(topic metadata.UUID, after retention.Limits) {
+	before, known := m.limits[topic]
+	lowers := known && !after.Tiered && retention.Lowered(before, after) != retention.All
+	if lowers || len(m.limits) == 0 { // the first metadata does not show the changes before the start
+		m.points.lowered.Store(m.cfg.LatestImage().Version)
+	}
+	m.limits[topic] = after
 }
 
 // publish makes the pending point the safe one, and thins out the history.
 func (p *points) publish(stored *backup.Points) {
+	if safe := stored.Safe; safe != nil {
+		safe.Spare = safe.Cluster == stored.Pending.Cluster && p.lowered.Load() <= safe.MetadataOffset
+	}
 	stored.Publish(p.retention() > 0)
 	p.expire(stored)
 	stored.Thin(p.earliest())
@@ -79,6 +91,24 @@ func (p *points) warnOfLosses(known, stored *backup.Points) {
 		p.m.cfg.Logger.Warn("the older recovery points were given up: a broker runs an earlier release, or the bucket was claimed or restored",
 			"points", len(known.History))
 	}
+}
+
+// warnOfLessRetention logs when the retention has been lowered, because its unit is easy to mistake.
+func (p *points) warnOfLessRetention() {
+	before := p.retained
+	p.retained = p.retention()
+	if p.retained < before {
+		p.m.cfg.Logger.Warn("remote.log.backup.retention.ms was lowered: the bucket gives up older recovery points and deleted records",
+			"from", before, "to", p.retained)
+	}
+}
+
+// mayExpire reports whether a task's partition may give up deleted records: the retention is known, and no copy is unfinished.
+func (p *points) mayExpire(t *task) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ofTopic := func(c *backup.Copy) bool { return c.Source == t.p.id.TopicID }
+	return !p.knownAt.Before(t.started) && !slices.ContainsFunc(p.known.Copies, ofTopic)
 }
 
 // needs is what the recovery points may need of a partition.

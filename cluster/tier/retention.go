@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"kserver/cluster/tier/manifest"
+	"kserver/internal/planted"
 )
 
-// expire deletes the oldest remote segments that retention.ms, retention.bytes or DeleteRecords have
-// passed: at most one page of them.
+// expire drops the oldest remote segments that retention.ms, retention.bytes or DeleteRecords have
+// passed from the manifest: at most one page of them. It deletes those whose time in the store is over.
 func (l *leader) expire() (time.Duration, error) {
 	if !l.written.Empty() { // the high watermark may have been too low for adoptStart
 		if err := l.raiseStart(min(l.written.Start, l.log.HighWatermark())); err != nil {
@@ -29,7 +30,9 @@ func (l *leader) expire() (time.Duration, error) {
 	next := *l.written
 	n := l.expired(segments)
 	if n == 0 {
-		if start := l.logStart(); start > next.Start || start < next.Start && next.Empty() {
+		start := l.logStart()
+		startMoved := start > next.Start || (start < next.Start && next.Empty())
+		if startMoved || len(l.unexpired(next.Deleted)) < len(next.Deleted) {
 			err = l.writeStart(next)
 		}
 		return never, errors.Join(err, l.deleteDropped())
@@ -57,16 +60,45 @@ func (l *leader) expire() (time.Duration, error) {
 	return 0, l.deleteDropped(keys...)
 }
 
-// deleteDropped deletes the dropped segments that no recovery point needs, together with other objects.
+// deletionSlots is the number of steps in which deleted records expire within remote.log.backup.retention.ms.
+const deletionSlots = 96
+
+// deletedBelow returns Manifest.Deleted for the successor of m, which starts at an offset.
+func (l *leader) deletedBelow(m *manifest.Manifest, start int64) []manifest.Deletion {
+	slotMs := max(1, l.m.points.retention().Milliseconds()/deletionSlots)
+	return l.unexpired(m.DeletedBelow(start, l.latest().UnixMilli(), slotMs))
+}
+
+// unexpired returns the deletions whose records stay in the store.
+func (l *leader) unexpired(deleted []manifest.Deletion) []manifest.Deletion {
+	if len(deleted) == 0 || !l.m.points.mayExpire(l.task) {
+		return deleted
+	}
+	retention := l.m.points.retention()
+	if planted.Is(planted.DeletedTooEarly) {
+		retention /= 4
+	}
+	young := func(d manifest.Deletion) bool { return l.earliest().Sub(time.UnixMilli(d.At)) < retention }
+	if i := slices.IndexFunc(deleted, young); i >= 0 && retention > 0 { // 0 also erases what a clock that was ahead has dated
+		return deleted[i:]
+	}
+	return nil
+}
+
+// deleteDropped deletes the dropped segments that have expired and that no recovery point needs, together with other objects.
 func (l *leader) deleteDropped(keys ...string) error {
+	if l.written == nil { // the store may have a manifest that keeps them
+		return nil
+	}
 	needs := l.m.points.needsOf(l.task)
 	l.dropped = slices.DeleteFunc(l.dropped, func(s manifest.Segment) bool {
-		if len(keys)+2 > listLimit || needs.overlap(s) {
+		if len(keys)+2 > listLimit || l.written.KeepsDeleted(s) || needs.overlap(s) {
 			return false
 		}
 		keys = append(keys, l.p.id.IndexKey(s), l.p.id.LogKey(s))
 		return true
 	})
+	l.historyBytes.Store(bytesOf(l.dropped))
 	if len(keys) == 0 {
 		return nil
 	}
@@ -108,7 +140,8 @@ func (l *leader) writeStart(next manifest.Manifest) error {
 	if !next.Empty() {
 		start = min(max(start, next.Start), next.End())
 	}
-	next.Start = start
+	next.Start, next.Deleted = start, l.deletedBelow(l.written, start)
+	next.CutDeleted()
 	return l.write(next)
 }
 
@@ -127,13 +160,15 @@ func (l *leader) expired(segments []manifest.Segment) int {
 			}
 		}
 	}
+	cutWaits := l.unsettled() != nil // its point has the log from start on
 	for i, s := range segments {
 		newest := s.Uploaded
 		if s.MaxTimestamp >= 0 {
 			newest = min(newest, s.MaxTimestamp)
 		}
 		tooOld := maxMs >= 0 && now-newest > maxMs
-		if s.End > highWatermark || s.End > start && (!tooOld && excess < s.Bytes || s.End > l.log.RetentionEnd()) {
+		pastLimit := (tooOld || excess >= s.Bytes) && s.End <= l.log.RetentionEnd() && !cutWaits
+		if s.End > highWatermark || (s.End > start && !pastLimit) {
 			return i
 		}
 		excess -= s.Bytes

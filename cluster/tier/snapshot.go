@@ -137,6 +137,7 @@ func (s *snapshotter) finish(mark operations.Mark) {
 		s.due = s.due.Add(s.interval) // the next point comes first
 	}
 	s.stored.Store(s.writing.pinned.End)
+	s.historyBytes.Store(s.writer.HistoryBytes())
 	s.fulfil(s.writing, mark)
 	s.unpin()
 }

@@ -123,7 +123,7 @@ func (l *leader) leftovers(listed []objstore.Info) (keys []string, err error) {
 		if s, _ := manifest.Find(segments, o.Base); s.Name == o.Name {
 			continue
 		}
-		if stays, err := l.staysForPoint(o); err != nil {
+		if stays, err := l.staysDropped(o); err != nil {
 			return nil, err
 		} else if !stays {
 			keys = append(keys, info.Key)
@@ -132,8 +132,8 @@ func (l *leader) leftovers(listed []objstore.Info) (keys []string, err error) {
 	return keys, nil
 }
 
-// staysForPoint reports whether an unnamed object is of a dropped segment. It takes over those of earlier leaders.
-func (l *leader) staysForPoint(o manifest.Object) (bool, error) {
+// staysDropped reports whether an unnamed object is of a dropped segment. It takes over those of earlier leaders.
+func (l *leader) staysDropped(o manifest.Object) (bool, error) {
 	if !l.enabled || o.Base >= l.written.Base() {
 		return false, nil
 	}
@@ -144,7 +144,7 @@ func (l *leader) staysForPoint(o manifest.Object) (bool, error) {
 	if manifest.Lost(err) { // an operator may put the index back
 		s, err = manifest.Segment{Name: o.Name, Base: o.Base, End: l.written.Base()}, nil
 	}
-	if err != nil || !l.m.points.needsOf(l.task).overlap(s) {
+	if err != nil || (!l.written.KeepsDeleted(s) && !l.m.points.needsOf(l.task).overlap(s)) {
 		return false, err
 	}
 	l.dropped = append(l.dropped, s)

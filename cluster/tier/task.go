@@ -38,7 +38,9 @@ type task struct {
 	stored atomic.Int64
 	// complete is the last time, in Unix nanoseconds, before which all records of the log are known to be in the store.
 	complete atomic.Int64
-	started  time.Time
+	// historyBytes is the size of the partition's objects that hold only deleted or replaced records.
+	historyBytes atomic.Int64
+	started      time.Time
 
 	// shareMu guards share, the partition's part of the last cut. It is held while the log is pinned for that.
 	shareMu sync.Mutex

@@ -104,10 +104,11 @@ remote.log.delete.grace.ms after the deletion. The command waits until the broke
 the topic. It needs the permissions Alter on the cluster and Create on the topic. To restore the offsets of
 consumer groups, it needs Read on them and on the topic, and their consumers must be stopped.
 
-With --as, the records are copied within the bucket into a new topic with unlimited retention and without group
-offsets. A live topic is copied as of the newest recovery point, or of the one that --at selects, which still has the
-records that were deleted since. Points are kept for remote.log.backup.retention.ms. Once the copy has begun, its
-records are kept for 24 hours, and you can interrupt and repeat the command.`,
+With --as, the records are copied within the bucket into a new topic that deletes and compacts nothing, without group
+offsets. The copy has the uploaded records that a tiered topic has deleted within remote.log.backup.retention.ms. It
+ends at the recovery point that --at selects. Without --at, a live topic is copied up to the newest point, or up to
+its last upload if it has deleted newer records. Once the copy has begun, its records are kept for 24 hours, and you
+can interrupt and repeat the command.`,
 		Example: "  kserver restore topic orders --config server.properties\n" +
 			"  kserver restore topic orders --as orders-restored --at 9h --config server.properties",
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"kserver/client/cli"
+	"kserver/cluster/tier/backup"
 	"kserver/cmd/kserver/internal/restore"
 )
 
@@ -65,19 +66,6 @@ func printPoints(out *strings.Builder, r *restore.Report) error {
 
 func mostDeletedFirst(a, b restore.PointTopic) int { return cmp.Compare(b.Dropped, a.Dropped) }
 
-// printOlder names the older points that have records which the restored topics lack.
-func printOlder(out *strings.Builder, r *restore.Report) {
-	var older []string
-	for _, t := range r.Topics {
-		if o := t.Older; o != nil {
-			older = append(older, fmt.Sprintf("%s %d (--at %s)", cmp.Or(t.CopyOf, t.Name), o.Offsets, restore.PointTime(o.Taken)))
-		}
-	}
-	if len(older) > 0 {
-		fmt.Fprintf(out, "Older recovery points have records that this restore lacks: %s.\n", firstOf(older))
-	}
-}
-
 // printPoint says to which time a restore of the cluster returns, and what it leaves out.
 func printPoint(out *strings.Builder, r *restore.Report) {
 	if !r.RecoveryPoint.IsZero() {
@@ -110,8 +98,7 @@ func printDropped(out *strings.Builder, r *restore.Report) {
 	}
 	if len(dropped) > 0 {
 		fmt.Fprintf(out, "Deleted records that the recovery point still has: %s.\n", firstOf(dropped))
-		fmt.Fprintf(out, "While it is kept, kserver restore topic TOPIC --as NAME --at %s brings them back.\n",
-			restore.PointTime(r.RecoveryPoint))
+		out.WriteString("kserver restore topic TOPIC --as NAME brings them back.\n")
 	}
 }
 
@@ -121,8 +108,15 @@ func printCopied(out *strings.Builder, t *restore.Topic, end string, dryRun bool
 		fmt.Fprintf(out, "\nNothing was changed. %s would get the records of %s up to %s.\n", t.Name, t.CopyOf, end)
 		return
 	}
-	fmt.Fprintf(out, "\nRestored. %s has the records of %s up to %s.\n", t.Name, t.CopyOf, end)
+	outcome := "Restored"
+	if slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.Gaps > 0 }) {
+		outcome = "Restored with gaps"
+	}
+	fmt.Fprintf(out, "\n%s. %s has the records of %s up to %s.\n", outcome, t.Name, t.CopyOf, end)
 	out.WriteString("Its retention is unlimited until you change it. Group offsets and ACLs were not copied.\n")
+	if t.Configs["cleanup.policy"] == "compact" {
+		out.WriteString("It is not compacted until you lower its min.compaction.lag.ms.\n")
+	}
 }
 
 func printVerified(out *strings.Builder, r *restore.Report) error {
@@ -143,7 +137,6 @@ func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
 	if err := cli.Table(out, storedHeadings, rows); err != nil {
 		return err
 	}
-	defer printOlder(out, r)
 	end := "the last upload"
 	if !r.RecoveryPoint.IsZero() {
 		end = "the recovery point"

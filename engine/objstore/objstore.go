@@ -50,6 +50,7 @@ var (
 	ErrNotFound = errors.New("no such object")
 	ErrConflict = errors.New("the object was changed by another writer") // the Condition does not hold
 	ErrDenied   = errors.New("access denied")
+	ErrFull     = errors.New("the store is full, or at its quota")
 	ErrNoBucket = errors.New("the bucket does not exist")
 )
 

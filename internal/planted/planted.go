@@ -84,6 +84,7 @@ const (
 	PointSplitsCommit // a point lists the transactions whose commit markers are under way
 	PointNotKept      // the store keeps the deleted records that a point needs
 	HistoryNotKept    // it does so for the older points too
+	DeletedTooEarly   // the store keeps an uploaded record for remote.log.backup.retention.ms after its deletion
 	PointMerged       // no segments are merged across the end of a point
 
 	// Cluster links.

@@ -95,7 +95,7 @@ func Min(a, b Limits) Limits {
 func (l Limits) Removes() string {
 	var kinds []string
 	if l.Ms != Unlimited {
-		kinds = append(kinds, "records older than "+duration(l.Ms))
+		kinds = append(kinds, "records older than "+Duration(l.Ms))
 	}
 	if l.Bytes != Unlimited {
 		kinds = append(kinds, "records beyond "+strconv.FormatInt(l.Bytes, 10)+" bytes in a partition")
@@ -103,7 +103,7 @@ func (l Limits) Removes() string {
 	if l.CompactionLagMs != Unlimited {
 		kinds = append(kinds, "records that are not the latest of a key")
 	} else if l.TombstoneMs != Unlimited {
-		kinds = append(kinds, "tombstones older than "+duration(l.TombstoneMs))
+		kinds = append(kinds, "tombstones older than "+Duration(l.TombstoneMs))
 	}
 	if !l.Tiered {
 		kinds = append(kinds, "records that only the object store has")
@@ -111,8 +111,8 @@ func (l Limits) Removes() string {
 	return strings.Join(kinds, ", and ")
 }
 
-// duration formats milliseconds in the largest unit of which they are at least two, so that a wrong unit stands out.
-func duration(ms int64) string {
+// Duration formats milliseconds in the largest unit of which they are at least two, so that a wrong unit stands out.
+func Duration(ms int64) string {
 	for _, unit := range []struct {
 		ms   float64
 		name string

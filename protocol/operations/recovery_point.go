@@ -44,13 +44,21 @@ func BrokerObstacle(id int32, why string) *Obstacle {
 
 func (o *Obstacle) String() string { return o.What + ": " + o.Why }
 
+// DefaultBackupRetention is the default of remote.log.backup.retention.ms, unless remote.log.delete.grace.ms is shorter.
+const DefaultBackupRetention = 24 * time.Hour
+
 // RecoveryPoint describes the state to which a restore of the cluster would return.
 type RecoveryPoint struct {
 	// Taken is zero if the bucket has no point yet. AgeMs then counts from the start of the broker.
 	Taken time.Time `json:"taken,omitzero"`
 	AgeMs int64     `json:"age_ms"`
-	// RetentionMs is for how long a point is kept after it was taken, even if there are later ones.
+	// RetentionMs is for how long the bucket keeps some of the older points.
 	RetentionMs int64 `json:"retention_ms,omitempty"`
+	// KeepsDeleted means that all brokers also keep these for that long: the deleted records of tiered topics, and the last point
+	// before a change of settings with which another topic keeps fewer records.
+	KeepsDeleted bool `json:"keeps_deleted,omitempty"`
+	// NoHistory means that the retention is 0 only because an early release has begun the bucket.
+	NoHistory bool `json:"no_history,omitempty"`
 	// HeldBackBy is nil unless the next point is overdue.
 	HeldBackBy *Obstacle `json:"held_back_by,omitempty"`
 }
@@ -63,7 +71,9 @@ func (p *RecoveryPoint) restricted(visible func(topic string) bool) *RecoveryPoi
 	if p == nil || p.HeldBackBy == nil || p.HeldBackBy.Topic == "" || visible(p.HeldBackBy.Topic) {
 		return p
 	}
-	return &RecoveryPoint{p.Taken, p.AgeMs, p.RetentionMs, &Obstacle{What: "a partition", Why: p.HeldBackBy.Why}}
+	restricted := *p
+	restricted.HeldBackBy = &Obstacle{What: "a partition", Why: p.HeldBackBy.Why}
+	return &restricted
 }
 
 // Mark is the state of one partition in a recovery point. The zero value is an unused partition.

@@ -117,6 +117,8 @@ func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartit
 	}
 	records := make([]metadata.Record, len(added))
 	for i, p := range added {
+		// The bucket may have this partition from before a restore to a point that lacked it. With this epoch, it begins empty.
+		p.LeaderEpoch = image.Rewind(metadata.PartitionID{TopicID: topic.ID, Index: int32(have + i)}).LeaderEpoch
 		records[i] = &metadata.PartitionRecord{TopicID: topic.ID, Index: int32(have + i), Partition: *p}
 	}
 	return records, nil

@@ -173,7 +173,7 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 		return nil, nil, protocol.Errorf(protocol.InvalidPartitions, "A restored topic has 1 to %d partitions.", maxPartitionsPerRequest)
 	case slices.Min(old.Ends) < 0 || old.LeaderEpoch < 0 || old.LeaderEpoch > math.MaxInt32/2 || len(old.Configs) > maxRestoredConfigs:
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "An offset, the leader epoch or the number of settings is out of range.")
-	case old.Marks != nil && !slices.EqualFunc(old.Marks, old.Ends, endsAt):
+	case old.Marks != nil && !marksFit(old.Marks, old.Ends):
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "The recovery point does not match the end offsets.")
 	}
 	if early, ok := image.Topic(old.Name); ok && old.ReplaceRegistry && holdsEarlySchemas(image, early) {
@@ -211,6 +211,15 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 		records = append(records, metadata.RetentionHeldRecord(t, c.cfg.Clock.Now().Add(operations.RetentionHold)))
 	}
 	return appendTopic(records, t), changes, nil
+}
+
+// marksFit reports whether each partition ends at its mark. Further marks, of partitions that were added later, must be empty.
+func marksFit(marks []operations.Mark, ends []int64) bool {
+	if len(marks) < len(ends) || len(marks) > maxPartitionsPerRequest {
+		return false
+	}
+	used := func(m operations.Mark) bool { return m != operations.Mark{} }
+	return slices.EqualFunc(marks[:len(ends)], ends, endsAt) && !slices.ContainsFunc(marks[len(ends):], used)
 }
 
 func endsAt(m operations.Mark, end int64) bool { return m.Start >= 0 && m.Start <= end && m.End == end }

@@ -138,6 +138,19 @@ func (a *Archive) Bytes() (n int64) {
 	return n
 }
 
+// historyBytes returns the size of the parts that only the earlier versions have.
+func (a *Archive) historyBytes() (n int64) {
+	counted := map[Part]bool{}
+	for _, v := range a.versions() {
+		for _, part := range v.Parts {
+			if !counted[part] {
+				counted[part], n = true, n+part.Bytes
+			}
+		}
+	}
+	return n - a.Bytes()
+}
+
 // Read passes the batches from offset from on to f, in order. It holds one part in memory, and verifies it first.
 func (a *Archive) Read(ctx context.Context, store objstore.Store, from int64, f func(recordbatch.Batch) error) error {
 	for _, p := range a.Parts {
@@ -233,9 +246,24 @@ func (w *archiveWriter) reuseUploads(abandoned *archiveWriter) {
 	}
 }
 
-// keepFullParts takes over the old parts except the last, without comparing them. It must precede add.
-func (w *archiveWriter) keepFullParts() {
-	for _, p := range w.old.Parts[:max(len(w.old.Parts)-1, 0)] {
+// keepParts takes over old parts without comparing them, for an archive that has grown by about so many bytes. It must precede add.
+//
+// Of the small parts at the end, it leaves those to be written again that are not much larger than what follows them, and all once
+// they would fill a part. So there are only a few, and the cost of an archive follows its change.
+func (w *archiveWriter) keepParts(added int64) {
+	kept, small := w.old.Parts, int64(0)
+	for i := len(kept) - 1; i >= 0 && kept[i].Bytes < partBytes; i-- {
+		small += kept[i].Bytes
+	}
+	fills := small+added >= partBytes
+	for len(kept) > 0 {
+		last := kept[len(kept)-1].Bytes
+		if last >= partBytes || (last > 2*added && !fills) {
+			break
+		}
+		kept, added = kept[:len(kept)-1], added+last
+	}
+	for _, p := range kept {
 		if w.reusable[p.SHA256] != p {
 			return
 		}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -25,7 +26,7 @@ type Copy struct {
 	Name   string        `json:"name"`
 	ID     metadata.UUID `json:"id"`
 	Source metadata.UUID `json:"source"`
-	// Point has only the marks of Source, whose leaders keep those records. It is nil for a copy of the newest records.
+	// Point has only the marks of Source, whose leaders keep those records, and the deleted ones. It is nil for a copy of the newest records.
 	Point *Point `json:"point,omitempty"`
 	// Until is when the brokers give the copy up.
 	Until time.Time `json:"until"`
@@ -44,6 +45,39 @@ func (c *Copy) MarkUnfinished(ctx context.Context, store objstore.Store, now tim
 	return mark(ctx, store, Topic{ID: c.ID}, now, c.Until.Add(staleMargin))
 }
 
+// Stored describes what the copy takes of a partition. The result is nil if the bucket has no records of it.
+func (c *Copy) Stored(ctx context.Context, store objstore.Store, index int32) (*Stored, error) {
+	_, stored, err := c.load(ctx, store, index)
+	return stored, err
+}
+
+// load reads the source of a partition, with the deleted records that the bucket still has.
+func (c *Copy) load(ctx context.Context, store objstore.Store, index int32) (*copies, *Stored, error) {
+	from := manifest.Partition{TopicID: c.Source, Index: index}
+	var at *operations.Mark
+	if c.Point != nil {
+		at = new(c.Point.Mark(from))
+	}
+	source, err := loadCopies(ctx, store, from, rewindTo(at))
+	if err != nil {
+		return nil, nil, err
+	}
+	if s := source.stored(); s == nil || s.Snapshot {
+		return source, s, nil
+	}
+	all, gaps, err := source.manifest.Undeleted(ctx, store)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i := 1; i < len(all.Tail); i++ {
+		gaps += all.Tail[i].Base - all.Tail[i-1].End
+	}
+	source = &copies{manifest: all, newest: cmp.Or(source.newest, source)}
+	stored := source.stored()
+	stored.Gaps = gaps
+	return source, stored, nil
+}
+
 // WritePartition copies the objects of a partition that an earlier attempt has not copied. The manifest or the head comes
 // last, and never replaces one: that may be a leader's.
 func (c *Copy) WritePartition(ctx context.Context, store objstore.Store, index int32, random io.Reader) error {
@@ -57,15 +91,11 @@ func (c *Copy) WritePartition(ctx context.Context, store objstore.Store, index i
 }
 
 func (c *Copy) writePartition(ctx context.Context, store objstore.Store, index int32, random io.Reader) error {
-	from, to := manifest.Partition{TopicID: c.Source, Index: index}, manifest.Partition{TopicID: c.ID, Index: index}
-	var at *operations.Mark
-	if c.Point != nil {
-		at = new(c.Point.Mark(from))
-	}
-	source, err := loadCopies(ctx, store, from, rewindTo(at))
+	to := manifest.Partition{TopicID: c.ID, Index: index}
+	source, stored, err := c.load(ctx, store, index)
 	switch {
-	case err != nil || source.stored() == nil:
-	case source.stored().Snapshot:
+	case err != nil || stored == nil:
+	case stored.Snapshot:
 		err = c.writeSnapshot(ctx, store, source.archive, to)
 	default:
 		err = c.writeSegments(ctx, store, source.manifest, to, random)
@@ -93,12 +123,17 @@ func (c *Copy) writeSnapshot(ctx context.Context, store objstore.Store, from *Ar
 func (c *Copy) writeSegments(ctx context.Context, store objstore.Store, from *manifest.Manifest, to manifest.Partition,
 	random io.Reader,
 ) error {
-	segments, err := from.SegmentsAfter(ctx, store, from.Start)
-	if err != nil {
-		return err
-	}
+	segments := slices.Clone(from.Tail)
 	var objects []copiedObject
-	for _, s := range segments {
+	for i, s := range from.Tail {
+		if i > 0 && segments[i-1].End < s.Base {
+			var err error
+			if segments[i], err = closeGap(ctx, store, from.Partition, to, s, segments[i-1].End); err != nil {
+				return err
+			}
+			objects = append(objects, copiedObject{from.Partition.LogKey(s), to.LogKey(segments[i]), s.Bytes})
+			continue
+		}
 		objects = append(objects, copiedObject{from.Partition.LogKey(s), to.LogKey(s), s.Bytes},
 			copiedObject{from.Partition.IndexKey(s), to.IndexKey(s), s.IndexBytes})
 	}
@@ -111,8 +146,22 @@ func (c *Copy) writeSegments(ctx context.Context, store objstore.Store, from *ma
 		return err
 	}
 	b := m.Encode()
-	_, err = store.Put(ctx, to.ManifestKey(), bytes.NewReader(b), int64(len(b)), objstore.Condition{Absent: true})
+	_, err := store.Put(ctx, to.ManifestKey(), bytes.NewReader(b), int64(len(b)), objstore.Condition{Absent: true})
 	return err
+}
+
+// closeGap writes the index with which a copied segment begins at the offset base, as one does whose first records are compacted.
+func closeGap(ctx context.Context, store objstore.Store, from, to manifest.Partition, s manifest.Segment, base int64) (
+	manifest.Segment, error,
+) {
+	x, err := manifest.LoadIndex(ctx, store, from, s)
+	if err != nil {
+		return s, err
+	}
+	x.Chunks[0].Base = base
+	s, b := x.Encode(manifest.Rebased(s.Name, base))
+	_, err = store.Put(ctx, to.IndexKey(s), bytes.NewReader(b), int64(len(b)), objstore.Condition{})
+	return s, err
 }
 
 type copiedObject struct {

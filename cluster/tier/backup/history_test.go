@@ -88,29 +88,20 @@ func TestHeadDoesNotRepeatSharedParts(t *testing.T) {
 	}
 }
 
-func TestThinningKeepsTheLastPointBeforeALoss(t *testing.T) {
-	type offsets [2]int64 // the start and the end; zero if the point lacks the topic
-	for name, c := range map[string]struct {
-		marks []offsets // of points five minutes apart, from a full hour on
-		kept  []int
-	}{
-		"nothing is deleted":   {[]offsets{{0, 1}, {0, 2}, {0, 3}, {0, 4}}, []int{0}},
-		"a wrong retention":    {[]offsets{{0, 1}, {0, 2}, {0, 3}, {3, 4}}, []int{0, 2}},
-		"a newly tiered topic": {[]offsets{{}, {10, 50}, {10, 90}, {90, 90}}, []int{0, 2}},
-		"an earlier trim":      {[]offsets{{0, 1}, {15, 15}, {15, 90}, {90, 90}}, []int{0, 2}},
-		"a deletion":           {[]offsets{{}, {10, 50}, {10, 90}, {}}, []int{0, 2}},
-		"three purges":         {[]offsets{{0, 1}, {0, 5}, {6, 7}, {6, 9}, {10, 11}, {10, 15}, {16, 17}}, []int{0, 1, 3, 5}},
-		"an unclean election":  {[]offsets{{0, 1}, {0, 5}, {0, 9}, {0, 6}}, []int{0, 2}},
+func TestThinning(t *testing.T) {
+	for name, c := range map[string]struct{ notSpare, kept []int }{ // of points five minutes apart, from a full hour on
+		"by age":                  {nil, []int{0, 12, 14}},
+		"a change of settings":    {[]int{5}, []int{0, 4, 5, 12, 14}},
+		"an earlier release's":    {[]int{0, 1, 2}, []int{0, 1, 2, 12, 14}},
+		"a change after the last": {[]int{14}, []int{0, 12, 13, 14}},
 	} {
 		begin, all := time.Unix(1_800_000_000, 0).Truncate(time.Hour), []*Point{}
-		for i, m := range c.marks {
-			all = append(all, &Point{Taken: begin.Add(time.Duration(i) * 5 * time.Minute)})
-			if m != (offsets{}) {
-				all[i].Topics = map[metadata.UUID][]operations.Mark{topicID: {{Start: m[0], End: m[1]}}}
-			}
+		for i := range 15 {
+			all = append(all, &Point{Taken: begin.Add(time.Duration(i) * 5 * time.Minute), Spare: !slices.Contains(c.notSpare, i)})
 		}
-		points := &Points{History: slices.Clone(all[:len(all)-1]), Safe: all[len(all)-1]}
+		points := &Points{History: slices.Clone(all)}
 		points.Thin(begin.Add(9 * time.Hour))
+		points.Thin(begin.Add(10 * time.Hour))
 		var kept []int
 		for _, point := range points.History {
 			kept = append(kept, slices.Index(all, point))
@@ -118,27 +109,6 @@ func TestThinningKeepsTheLastPointBeforeALoss(t *testing.T) {
 		if !slices.Equal(kept, c.kept) {
 			t.Errorf("%s: the points %v are kept, want %v", name, kept, c.kept)
 		}
-	}
-}
-
-// A wrong retention lasts all night, beside a busy topic that keeps its records only for moments.
-func TestShortLivedRecordsCrowdOutNoBridge(t *testing.T) {
-	const mistake, busy = 5, 1_000_000
-	begin, points := time.Unix(1_800_000_000, 0).Truncate(time.Hour), &Points{}
-	for i := range int64(2 * maxBridges) {
-		orders := operations.Mark{End: 10 * i}
-		if i > mistake {
-			orders.Start = orders.End - 10
-		}
-		points.Pending = &Point{Taken: begin.Add(time.Duration(i) * time.Minute), Topics: map[metadata.UUID][]operations.Mark{
-			topicID: {orders}, {9}: {{Start: busy * i, End: busy*i + busy/2}},
-		}}
-		points.Publish(true)
-		points.Thin(points.Safe.Taken)
-	}
-	whole := func(p *Point) bool { return p.Mark(partition) == operations.Mark{End: 10 * mistake} }
-	if n := len(points.History); !slices.ContainsFunc(points.History, whole) || n > 60+10+2*bridgesPerTopic {
-		t.Errorf("%d points are kept, and the last before the mistake: %t", n, slices.ContainsFunc(points.History, whole))
 	}
 }
 

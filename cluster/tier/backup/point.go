@@ -31,6 +31,9 @@ type Point struct {
 	Offsets metadata.UUID `json:"offsets,omitzero"`
 	// Commits has the producers whose commit was decided, but whose markers may lie after the marks.
 	Commits []int64 `json:"commits,omitempty"`
+	// Spare allows thinning. The broker that replaces the point sets it, if it knows that no change of settings has lowered what
+	// a snapshot keeps since the point was taken.
+	Spare bool `json:"spare,omitempty"`
 }
 
 // Is reports whether p, which may be nil, is the point that was taken at a time.

@@ -42,6 +42,7 @@ type Snapshotter struct {
 	// These describe the snapshot that has begun. w stays after one that was abandoned.
 	w      *archiveWriter
 	pinned *engine.Pinned
+	size   int64 // of the log when it began
 	copied int64 // the offset up to which w has pinned
 }
 
@@ -49,6 +50,14 @@ type Snapshotter struct {
 func (s *Snapshotter) Outdated(pinned *engine.Pinned, generation int64, now time.Time) bool {
 	return s.last == nil || generation != s.head.Generation || pinned.End != s.last.End || !pinned.Extends(s.last) ||
 		len(s.kept(s.head.Earlier, s.head.Content, now)) < len(s.head.Earlier)
+}
+
+// HistoryBytes returns the size of the parts that only the earlier snapshots have.
+func (s *Snapshotter) HistoryBytes() int64 {
+	if s.head == nil {
+		return 0
+	}
+	return s.head.historyBytes()
 }
 
 // Mark returns the mark of the last snapshot.
@@ -90,10 +99,11 @@ func (s *Snapshotter) Begin(ctx context.Context, pinned *engine.Pinned, cluster 
 		w.reuseUploads(s.w)
 	}
 	next.Start, w.end = pinned.Start, pinned.Start
+	size := s.Log.Size()
 	if s.last != nil && s.head.version == old.version && pinned.Extends(s.last) {
-		w.keepFullParts()
+		w.keepParts(max(size-s.size, 1))
 	}
-	s.w, s.pinned, s.copied = w, pinned, w.end
+	s.w, s.pinned, s.copied, s.size = w, pinned, w.end, size
 	return givesUp, nil
 }
 

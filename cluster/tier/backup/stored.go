@@ -26,12 +26,15 @@ type Stored struct {
 	Snapshot    bool   `json:"snapshot"`
 	Topic       string `json:"-"` // empty if the manifest is lost
 	LeaderEpoch int32  `json:"-"`
+	LastEpoch   int32  `json:"-"` // of the last record in tiered segments
 	// Newer counts the offsets that the bucket has after End, if that is a recovery point. It includes transaction markers.
 	Newer int64 `json:"newer,omitempty"`
 	// Dropped counts the offsets from Start on that the partition has deleted since that point.
 	Dropped int64 `json:"dropped,omitempty"`
 	// Missed counts those from End on, which neither the point nor the partition has.
 	Missed int64 `json:"-"`
+	// Gaps counts the deleted offsets before End that a copy lacks: they were never uploaded, or their objects are lost.
+	Gaps int64 `json:"gaps,omitempty"`
 }
 
 // ErrPointLost means that the bucket lacks a state that its recovery point names.
@@ -119,7 +122,9 @@ func (c *copies) at(ctx context.Context, store objstore.Store, mark operations.M
 func (c *copies) stored() (s *Stored) {
 	if m := c.manifest; m != nil {
 		s = &Stored{Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch}
-		if last, ok := m.Last(); ok && last.MaxTimestamp >= 0 {
+		last, ok := m.Last()
+		s.LastEpoch = last.LastEpoch
+		if ok && last.MaxTimestamp >= 0 {
 			s.Until = time.UnixMilli(last.MaxTimestamp).UTC()
 		}
 	}
@@ -144,15 +149,7 @@ func HistoryBytes(ctx context.Context, store objstore.Store, p manifest.Partitio
 	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
 		return 0, err
 	}
-	counted := map[Part]bool{}
-	for _, v := range a.versions() {
-		for _, part := range v.Parts {
-			if !counted[part] {
-				counted[part], n = true, n+part.Bytes
-			}
-		}
-	}
-	n -= a.Bytes()
+	n = a.historyBytes()
 	m, _, err := manifest.Load(ctx, store, p)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return n, nil

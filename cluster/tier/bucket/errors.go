@@ -25,6 +25,8 @@ var Causes = [...]Cause{
 		"to change stores, copy all objects, or run kserver restore claim", ErrWrongStore},
 	{"other_copy", "give a clone a prefix of its own; if these disks are an old copy, restore the bucket into a new cluster, " +
 		"or give up its newer records with kserver restore claim", ErrOtherCopy},
+	{"full", "raise the bucket's quota, or give it more space. Less retention frees nothing until then, " +
+		"because each deletion begins with a write", objstore.ErrFull},
 	{"timeout", "check the store and the network, or raise remote.log.storage.request.timeout.ms", ErrTimeout},
 	{"unavailable", "check the store and the network", nil},
 }

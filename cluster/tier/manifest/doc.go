@@ -10,7 +10,8 @@
 //
 // NAME is BASE-EPOCH-RANDOM: the first offset in 20 digits, the leader epoch of the writer, and 16
 // hexadecimal digits. A name is used once, so all objects but the manifest are immutable. An object is
-// part of the log only while the manifest names it, directly or through a page.
+// part of the log only while the manifest names it, directly or through a page. Manifest.Deleted says
+// which of the others hold deleted records that a copy can bring back.
 //
 // # Checksums
 //

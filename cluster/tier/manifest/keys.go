@@ -53,6 +53,12 @@ func NewName(base int64, leaderEpoch int32, random io.Reader) (string, error) {
 	return fmt.Sprintf("%020d-%d-%x", base, leaderEpoch, unique), nil
 }
 
+// Rebased returns a valid name with another first offset.
+func Rebased(name string, base int64) string {
+	_, rest, _ := strings.Cut(name, "-")
+	return fmt.Sprintf("%020d-%s", base, rest)
+}
+
 // validName also keeps the names in a manifest from leaving the partition's prefix.
 var validName = lazy.Regexp(`^[0-9]{20}-[0-9]{1,10}-[0-9a-f]{16}$`)
 

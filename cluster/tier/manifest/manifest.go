@@ -31,6 +31,8 @@ type Manifest struct {
 	Tail  []Segment
 	// Aborted lists the transactions that a restore has aborted, and that the indexes therefore lack.
 	Aborted []index.AbortedTxn
+	// Deleted lists the offsets below Start that a copy can still bring back, in order.
+	Deleted []Deletion
 }
 
 // Segment describes an uploaded range of a log: the offsets from Base up to End (exclusive).
@@ -144,19 +146,28 @@ func (m *Manifest) Encode() []byte {
 	b = flexible.AppendInt32(flexible.AppendInt64(b, m.Generation), m.LeaderEpoch)
 	b = appendInt64s(b, m.Sequence, m.Written, m.KeepUntil, m.Start)
 	b = appendArray(b, m.Pages, Page.appendTo)
-	return endFrame(appendAborted(appendArray(b, m.Tail, Segment.appendTo), m.Aborted))
+	var tags flexible.TagWriter
+	if len(m.Deleted) > 0 {
+		tags.Add(tagDeleted, appendArray(nil, m.Deleted, Deletion.appendTo))
+	}
+	return endTaggedFrame(appendAborted(appendArray(b, m.Tail, Segment.appendTo), m.Aborted), &tags)
 }
 
 // Decode parses a manifest object. Errors: ErrCorrupt, ErrNewerFormat.
 func Decode(b []byte) (*Manifest, error) {
 	var m *Manifest
-	err := decodeFrame(b, manifestMagic, func(r *flexible.Reader) {
+	err := decodeTaggedFrame(b, manifestMagic, func(r *flexible.Reader) {
 		m = &Manifest{
 			Partition: Partition{TopicID: r.UUID(), Index: r.Int32()}, Cluster: r.String(), Topic: r.String(),
 			Generation: r.Int64(), LeaderEpoch: r.Int32(), Sequence: r.Int64(), Written: r.Int64(), KeepUntil: r.Int64(), Start: r.Int64(),
 			Pages: readArray(r, minPageBytes, readPage), Tail: readSegments(r), Aborted: readAborted(r),
 		}
 		m.check(r)
+	}, func(tag uint64, r *flexible.Reader) bool {
+		if tag == tagDeleted {
+			m.Deleted = readArray(r, deletionBytes, readDeletion)
+		}
+		return tag == tagDeleted
 	})
 	if err != nil {
 		return nil, err

@@ -47,7 +47,9 @@ func (r *Rewinder) At(ctx context.Context, mark operations.Mark) (_ *Manifest, e
 	then := *r.Manifest
 	// A restore to the mark decides by itself on the transactions that are open there.
 	then.Aborted = slices.DeleteFunc(slices.Clone(then.Aborted), func(t index.AbortedTxn) bool { return t.LastOffset >= mark.End-1 })
-	if then.Start, then.Pages, then.Tail = mark.Start, nil, nil; mark.Start == mark.End {
+	then.Start, then.Pages, then.Tail = mark.Start, nil, nil
+	then.CutDeleted()
+	if mark.Start == mark.End {
 		return &then, nil
 	}
 	if r.named == nil || mark.Start < r.namedFrom {

@@ -216,6 +216,8 @@ func (s *Store) explain(op, key string, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return fmt.Errorf("%s %s: %w: %w", op, key, objstore.ErrFull, err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%s %s: %w: %v", op, key, objstore.ErrDenied, err)
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, objstore.ErrNotFound), errors.Is(err, syscall.ENOTDIR):

@@ -276,6 +276,8 @@ func (s *Store) explain(op, key string, err error) error {
 		return fmt.Errorf("%s %s: %w", op, key, objstore.ErrConflict)
 	case code == minio.NoSuchKey:
 		return fmt.Errorf("%s %s: %w", op, key, objstore.ErrNotFound)
+	case response.StatusCode == http.StatusInsufficientStorage, strings.HasSuffix(code, "QuotaExceeded"): // Ceph sends that with 403
+		return fmt.Errorf("%s %s: %w: %s", op, key, objstore.ErrFull, detail)
 	case response.StatusCode == http.StatusForbidden, response.StatusCode == http.StatusUnauthorized,
 		code == minio.AccessDenied, code == "ExpiredToken", code == "InvalidToken":
 		s.credentials.Expire() // they may have been rotated

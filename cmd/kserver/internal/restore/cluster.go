@@ -61,6 +61,9 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 		}
 	}
 	if r.DryRun {
+		for _, t := range p.report.Topics {
+			t.dropAdded()
+		}
 		return p.report, nil
 	}
 	if err := r.adoptStore(ctx, p.target); err != nil {
@@ -120,8 +123,15 @@ func (r *Restorer) apply(ctx context.Context, p *plan, configured []string) erro
 		if err := r.create(ctx, t.clusterRequest(), report); err != nil {
 			return err
 		}
+		t.dropAdded()
 	}
 	return r.restoreOffsets(ctx, p.offsets, report)
+}
+
+// dropAdded removes the partitions that are not restored from the description.
+func (t *Topic) dropAdded() {
+	t.Partitions -= t.added
+	t.Stored, t.added = t.Stored[:t.Partitions], 0
 }
 
 // clusterRequest is request for a new cluster, whose registry may have been used too early.
@@ -213,7 +223,7 @@ func (r *Restorer) load(ctx context.Context, p *plan, newest bool) (err error) {
 	if err := r.loadStored(ctx, p.report); err != nil {
 		return fmt.Errorf("%w\nif the objects cannot be repaired, leave the topic out with --without", err)
 	}
-	if p.report.findOlder(p.offsets.points); !r.At.IsZero() {
+	if !r.At.IsZero() {
 		p.report.fitRetention(p.metadata)
 	}
 	if err := p.offsets.check(p.metadata, p.report.Topics); err != nil && !r.AcceptDamage {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,11 +17,12 @@ import (
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
+	"kserver/internal/retention"
 	"kserver/protocol/operations"
 )
 
-// RestoreTopicAs restores a topic under another name: as of the recovery point if it is live or r.At is set, and otherwise with its
-// newest records. It continues the copy of an earlier call. The report may be set in spite of an error.
+// RestoreTopicAs restores a topic under another name, with the deleted records that the bucket still has. The copy ends at the
+// recovery point if the topic is live or r.At is set, and otherwise with the newest records. It continues the copy of an earlier call. The report may be set in spite of an error.
 func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*Report, error) {
 	existing, m, err := r.inspectOwner(ctx)
 	if err != nil {
@@ -37,11 +39,16 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 	if taken && !live {
 		report.warnf("this is the deleted topic %s; for the live topic of that name, give its id %s", source.Name, liveID)
 	}
+	if live && r.At.IsZero() { // for pointOf. loadSource reports the errors
+		_ = (&Report{Topics: report.Topics}).eachStored(func(_ *Topic, p manifest.Partition) (*backup.Stored, error) {
+			return backup.LoadStored(ctx, r.Store, p)
+		})
+	}
 	c, err := r.beginCopy(ctx, m, source, name, live)
 	if err != nil {
 		return report, err
 	}
-	if err := r.loadSource(ctx, m, c, live, report); err != nil {
+	if err := r.loadSource(ctx, c, live, report); err != nil {
 		return report, err
 	}
 	t := source.copiedAs(c)
@@ -70,11 +77,8 @@ func (r *Restorer) chooseSource(ctx context.Context, m *backup.Metadata, nameOrI
 		return nil, err
 	}
 	all := append(describe(m).Topics, r.deleted(ctx, report)...)
-	t, err := choose(slices.DeleteFunc(slices.Clone(all), func(t *Topic) bool { return point.Topics[t.ID] == nil }), nameOrID, existing)
+	t, err := choose(slices.DeleteFunc(all, func(t *Topic) bool { return point.Topics[t.ID] == nil }), nameOrID, existing)
 	if err != nil {
-		if t, err := choose(all, nameOrID, existing); err == nil {
-			report.nameLargestLoss(t, points)
-		}
 		return nil, errNotInPoint(nameOrID, point)
 	}
 	return t, nil
@@ -116,7 +120,7 @@ func (r *Restorer) beginCopy(ctx context.Context, m *backup.Metadata, source *To
 			}
 			c.Point = point.Only(source.ID, source.ID)
 		} else if live {
-			c.Point = pointOf(source.Topic, points, m)
+			c.Point = pointOf(source, points, m)
 		}
 		switch i := slices.IndexFunc(points.Copies, func(c *backup.Copy) bool { return c.Name == name && c.Source == source.ID }); {
 		case i < 0:
@@ -135,10 +139,16 @@ func (r *Restorer) beginCopy(ctx context.Context, m *backup.Metadata, source *To
 	return c, err
 }
 
-// pointOf returns a live topic's part of the recovery point, or nil if List shows its newest records.
-func pointOf(topic backup.Topic, points *backup.Points, m *backup.Metadata) *backup.Point {
-	t := &Topic{Topic: topic}
+// pointOf returns a live topic's part of the recovery point, or nil if the copy takes the newest records: List shows those, or
+// some that are newer than the point have been deleted. newest has the newest records.
+func pointOf(newest *Topic, points *backup.Points, m *backup.Metadata) *backup.Point {
+	t := &Topic{Topic: newest.Topic}
 	(&Report{Topics: []*Topic{t}}).returnTo(points, m)
+	for i, s := range newest.Stored {
+		if s != nil && !s.Snapshot && s.Start > t.point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)}).End {
+			return nil
+		}
+	}
 	return t.point.Only(t.ID, t.ID)
 }
 
@@ -169,23 +179,29 @@ func (r *Restorer) checkCopy(ctx context.Context, source *Topic, c *backup.Copy)
 }
 
 // loadSource finds the records of the report's only topic. It ends the copy if there are none.
-func (r *Restorer) loadSource(ctx context.Context, m *backup.Metadata, c *backup.Copy, live bool, report *Report) error {
+func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, report *Report) error {
 	t := report.Topics[0]
 	if t.point = c.Point; t.point != nil {
 		report.RecoveryPoint = t.point.Taken
+	}
+	if !r.At.IsZero() {
+		t.Partitions = int32(len(t.point.Topics[t.ID])) // its keys were placed for that number
 	}
 	err := r.loadStored(ctx, report)
 	if err == nil && !live && t.point == nil {
 		_, err = r.awaitDeletion(ctx, t, report)
 	}
-	switch r.compareWithPoints(ctx, m, report); {
+	if err == nil {
+		err = errors.Join(report.eachStored(func(_ *Topic, p manifest.Partition) (*backup.Stored, error) {
+			return c.Stored(ctx, r.Store, p.Index)
+		})...)
+	}
+	r.warnOfMissed(t, report)
+	switch {
 	case errors.Is(err, backup.ErrIncomplete):
 		return fmt.Errorf("%w, which works only for a deleted topic and without --as", err)
 	case err != nil:
 		return err
-	case !t.hasRecords(true) && !t.hasRecords(false) && t.Older != nil:
-		return errors.Join(fmt.Errorf("the topic %s has no records at this recovery point, but %d at an older one: use --at %s",
-			t.Name, t.Older.Offsets, operations.PointTime(t.Older.Taken)), r.endCopy(ctx, c))
 	case !t.hasRecords(true) && !t.hasRecords(false):
 		return errors.Join(fmt.Errorf("the backup has no records of the topic %s: see kserver restore list", t.Name), r.endCopy(ctx, c))
 	case live || r.DryRun:
@@ -194,17 +210,41 @@ func (r *Restorer) loadSource(ctx context.Context, m *backup.Metadata, c *backup
 	return backup.Hold(ctx, r.Store, t.Topic, time.Now())
 }
 
+// warnOfMissed counts the deleted offsets of a topic that its copy lacks.
+func (r *Restorer) warnOfMissed(t *Topic, report *Report) {
+	for i, s := range t.Stored {
+		if s != nil && s.Gaps > 0 {
+			report.warnf("partition %d: the copy lacks %d offsets before %d, which were deleted before their upload, or whose objects are lost",
+				i, s.Gaps, s.End)
+		}
+		switch {
+		case s == nil || s.Missed == 0:
+		case t.point == nil:
+			report.warnf("partition %d: the offsets %d to %d were deleted before their upload, so neither topic has them",
+				i, s.End, s.End+s.Missed-1)
+		default:
+			report.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point: "+
+				"a new copy without --at has those that were uploaded", i, s.End, s.End+s.Missed-1)
+		}
+	}
+}
+
 // hasRecords reports whether a partition has records in a snapshot, or else in tiered segments.
 func (t *Topic) hasRecords(snapshot bool) bool {
 	return slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.Bytes > 0 && s.Snapshot == snapshot })
 }
 
-// copiedAs describes the topic that c makes of t. It inherits no setting that deletes records, since that may be the mistake
+// copiedAs describes the topic that c makes of t. It inherits no setting that removes records, since that may be the mistake
 // which the restore is to repair.
 func (t *Topic) copiedAs(c *backup.Copy) *Topic {
 	out := &Topic{Topic: t.Topic, CopyOf: t.Name, Stored: t.Stored, point: c.Point.Only(t.ID, c.ID)}
-	out.Name, out.ID, out.Older, out.Configs = c.Name, c.ID, t.Older, withPolicy(t.Configs, t.hasRecords(false))
-	out.Configs["retention.ms"], out.Configs["retention.bytes"] = "-1", "-1"
+	tiered := t.hasRecords(false)
+	out.Name, out.ID, out.Configs = c.Name, c.ID, withPolicy(t.Configs, tiered)
+	out.Configs[retention.Ms], out.Configs[retention.Bytes] = "-1", "-1"
+	if !tiered { // it stays a compacted topic, because only those have snapshots
+		never := strconv.FormatInt(retention.Unlimited, 10)
+		out.Configs[retention.CompactionLagMs], out.Configs["max.compaction.lag.ms"] = never, never
+	}
 	return out
 }
 
@@ -231,11 +271,16 @@ func (r *Restorer) writeCopy(ctx context.Context, c *backup.Copy, report *Report
 	if err := c.MarkUnfinished(ctx, r.Store, time.Now()); err != nil {
 		return err
 	}
-	errs := (&Report{Topics: report.Topics}).eachStored(func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
+	planned := report.Topics[0].Stored
+	errs := (&Report{Topics: report.Topics}).eachStored(func(_ *Topic, p manifest.Partition) (*backup.Stored, error) {
 		if err := c.WritePartition(ctx, r.Store, p.Index, rand.Reader); err != nil {
 			return nil, err
 		}
-		return backup.Verify(ctx, r.Store, p, markIn(t.point, p), backup.Listed)
+		written, err := backup.Verify(ctx, r.Store, p, nil, backup.Listed)
+		if source := planned[p.Index]; written != nil && source != nil {
+			written.Newer, written.Dropped, written.Gaps = source.Newer, source.Dropped, source.Gaps
+		}
+		return written, err
 	})
 	if len(errs) > 0 {
 		return errs[0]

@@ -35,12 +35,6 @@ type PointTopic struct {
 	Dropped int64 `json:"dropped"`
 }
 
-// Older is an earlier recovery point, and the number of a topic's offsets that it has and the restored topic lacks.
-type Older struct {
-	Taken   time.Time `json:"taken"`
-	Offsets int64     `json:"offsets"`
-}
-
 // pointAt returns the newest of the points, which are in order, that was taken at or before r.At.
 func (r *Restorer) pointAt(points []*backup.Point) (*backup.Point, error) {
 	for _, point := range slices.Backward(points) {
@@ -112,68 +106,6 @@ func deletedBetween(earlier, later []operations.Mark) (n int64) {
 	return n
 }
 
-// findOlder sets Topic.Older to the point that precedes the largest deletion, among those before the topic's own.
-func (r *Report) findOlder(points *backup.Points) {
-	kept := slices.Collect(points.Kept())
-	for _, t := range r.Topics {
-		restored := make([]operations.Mark, len(t.Stored))
-		for i := range restored {
-			restored[i].Start = t.Start(int32(i))
-		}
-		next, largest := restored, int64(0)
-		for _, point := range slices.Backward(kept) {
-			if t.point != nil && !point.Taken.Before(t.point.Taken) {
-				continue
-			}
-			marks := point.Topics[t.ID]
-			if n, lacks := deletedBetween(marks, next), deletedBetween(marks, restored); n > largest && lacks > 0 {
-				largest, t.Older = n, &Older{point.Taken, lacks}
-			}
-			next = marks
-		}
-	}
-}
-
-// warnOfMissed names the offsets of a topic that are deleted and newer than its point, and the later point that has most of them.
-func (r *Report) warnOfMissed(t *Topic, points *backup.Points) {
-	var best *backup.Point
-	var most int64
-	for point := range points.Kept() {
-		var n int64
-		for i, s := range t.Stored {
-			if m := point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)}); s != nil {
-				n += max(0, min(m.End, s.End+s.Missed)-max(m.Start, s.End))
-			}
-		}
-		if n > most {
-			best, most = point, n
-		}
-	}
-	for i, s := range t.Stored {
-		if s != nil && s.Missed > 0 {
-			r.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point, so neither topic has them",
-				i, s.End, s.End+s.Missed-1)
-		}
-	}
-	if best != nil {
-		r.warnf("a later recovery point has %d of those records: --at %s", most, operations.PointTime(best.Taken))
-	}
-}
-
-// nameLargestLoss names the point that precedes the largest deletion of a topic's records, if there is one.
-func (r *Report) nameLargestLoss(t *Topic, points *backup.Points) {
-	kept := slices.Collect(points.Kept())
-	var largest Older
-	for i := 1; i < len(kept); i++ {
-		if n := deletedBetween(kept[i-1].Topics[t.ID], kept[i].Topics[t.ID]); n > largest.Offsets {
-			largest = Older{kept[i-1].Taken, n}
-		}
-	}
-	if largest.Offsets > 0 {
-		r.warnf("another recovery point has %d deleted records of %s: --at %s", largest.Offsets, t.Name, operations.PointTime(largest.Taken))
-	}
-}
-
 // withOffsets returns the topics, and __consumer_offsets if the backup has it.
 func withOffsets(topics []*Topic, m *backup.Metadata) []*Topic {
 	if t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic); ok {
@@ -229,6 +161,10 @@ func (r *Restorer) topicsAt(ctx context.Context, m *backup.Metadata, point *back
 		}
 	}
 	for _, t := range report.Topics {
+		if n := int32(len(point.Topics[t.ID])); n > 0 && n < t.Partitions {
+			report.warnf("topic %s has %d partitions again, as at the recovery point, and not %d", t.Name, n, t.Partitions)
+			t.added = t.Partitions - n
+		}
 		hasSegments := func(m operations.Mark) bool { return m.Snapshot == 0 && m.Start < m.End }
 		if !configs.Tiered(t.Configs) && slices.ContainsFunc(point.Topics[t.ID], hasSegments) {
 			report.warnf("topic %s is tiered again, as it was at the recovery point", t.Name)
@@ -262,14 +198,4 @@ func (r *Report) fitRetention(m *backup.Metadata) {
 			raised["retention.bytes"], t.Configs = strconv.FormatInt(largest, 10), raised
 		}
 	}
-}
-
-// compareWithPoints says which other points have records that the report's only topic lacks.
-func (r *Restorer) compareWithPoints(ctx context.Context, m *backup.Metadata, report *Report) {
-	points, err := r.loadAllPoints(ctx, m)
-	if err := cmp.Or(err, points.Damage); err != nil {
-		report.warnf("other recovery points may have more records: %v", err)
-	}
-	report.findOlder(points)
-	report.warnOfMissed(report.Topics[0], points)
 }

@@ -104,10 +104,10 @@ type Topic struct {
 	Stored []*backup.Stored `json:"stored"`
 	// Damaged is true if some partitions could not be read.
 	Damaged bool `json:"damaged,omitempty"`
-	// Older is nil unless an earlier recovery point has records that Stored lacks.
-	Older *Older `json:"older,omitempty"`
 
 	point *backup.Point // to which the topic returns; nil for its newest records
+	// added counts the last partitions, which were added after that point and are not restored. Their records count as newer.
+	added int32
 }
 
 // Newer counts the records and transaction markers that the bucket has after the recovery point.

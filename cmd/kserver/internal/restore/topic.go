@@ -44,7 +44,6 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 	if !slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil }) {
 		return nil, fmt.Errorf("the bucket has no records of the topic %s", t.Name)
 	}
-	r.compareWithPoints(ctx, m, report)
 	if err := checkNames(report.Topics, existing); err != nil {
 		return nil, fmt.Errorf("%w\nor keep that topic, and restore the deleted one beside it with --as NAME", err)
 	}
@@ -181,11 +180,20 @@ func (t *Topic) request() *operations.RestoredTopic {
 			want.LeaderEpoch = max(want.LeaderEpoch, s.LeaderEpoch)
 		}
 		if t.point != nil {
-			want.Marks, want.Commits = append(want.Marks, t.point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)})), t.point.Commits
+			want.Marks, want.Commits = append(want.Marks, t.markOf(int32(i))), t.point.Commits
 		}
 	}
+	want.Ends = want.Ends[:len(want.Ends)-int(t.added)]
 	want.LeaderEpoch += backup.EpochMargin
 	return &want
+}
+
+// markOf returns the state to which a partition returns. A copy has more than its point: the records that were deleted before.
+func (t *Topic) markOf(partition int32) operations.Mark {
+	if s := t.Stored[partition]; t.CopyOf != "" && s != nil && !s.Snapshot {
+		return operations.Mark{Start: s.Start, End: s.End, LastEpoch: s.LastEpoch}
+	}
+	return t.point.Mark(manifest.Partition{TopicID: t.ID, Index: partition})
 }
 
 // validate asks the controller whether it would create a topic.
