@@ -129,7 +129,7 @@ func (d *logDir) reportHiddenLimits() {
 	if cfg.FS != vfs.OS || !journalHere || !slices.Contains(cfg.Dirs, d.Path) {
 		return
 	}
-	const message = "cannot detect the bandwidth of the volume: small batches are always written twice, and get at most half of it"
+	const message = "cannot detect the bandwidth of the volume: small batches are always written twice"
 	device := machine.DiskOf(d.Path)
 	if _, err := device.Traffic(); err != nil {
 		d.Logger.Info(message, "dir", d.Path, "reason", "the file system has no block device with I/O counters")

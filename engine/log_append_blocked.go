@@ -56,6 +56,9 @@ func isAbortMarker(b recordbatch.Batch) bool {
 	return !marker.Commit
 }
 
+// NoteUnloadedAppend counts an append that an event loop has not tried, because the log is not loaded.
+func (l *Log) NoteUnloadedAppend() { l.m.blockedAppends[blockedByFile].Add(1) }
+
 // wouldBlock counts an append with NoWait that is refused, and returns its error.
 func (l *Log) wouldBlock(reason blockReason) error {
 	l.m.blockedAppends[reason].Add(1)

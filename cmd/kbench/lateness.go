@@ -40,6 +40,6 @@ func watchLateness(w load.Window) (stop func() *report.Lateness) {
 		if all.Count == 0 {
 			return nil
 		}
-		return &report.Lateness{P50: all.P50, P99: all.P99, Max: all.Max}
+		return &report.Lateness{P99: all.P99, Max: all.Max}
 	}
 }

@@ -5,18 +5,17 @@ import "time"
 const (
 	// turnaround is the time in which a fast client answers a response with a request, beyond the network's round trip.
 	turnaround = 200 * time.Microsecond
-	// idleTime is a pause so long that a delay would cost the client little, even if it did wait for its responses.
-	idleTime = 4 * Interval
-	// noise is the change of a latency below which the client's own timing hides how it reacts.
+	// noise is the change of a time below which the client's own timing hides its cause.
 	noise = 100 * time.Microsecond
 
-	// The evidence is a score from 0 to maxScore, and requests may be delayed from minScore on. A sign that is hard to mistake
-	// counts as strong, and any other as 1.
-	minScore, maxScore, strong = 8, 32, 3
+	// The evidence is a score from 0 to maxScore, and requests may be delayed from minScore on. The range lets it outlast the
+	// burst that follows a stall.
+	minScore, maxScore = 8, 128
+	pro, contra        = 2, -3
 )
 
-// Client tells from the times of a connection's Produce requests and responses whether the client sends on its own schedule, or
-// waits for the responses.
+// Client tells from the times of a connection's Produce requests and responses whether the client keeps a steady pace, whatever the
+// latency is. Random intervals never count as one: threads that work between synchronous sends look the same.
 type Client struct {
 	// RoundTrip is the round-trip time of the connection's network, if known.
 	RoundTrip time.Duration
@@ -37,36 +36,23 @@ func (c *Client) Responded(now time.Time) { c.responded = now }
 func (c *Client) Request(now time.Time, unanswered int) (delayable bool) {
 	a := arrival{afterRequest: now.Sub(c.requested), afterResponse: now.Sub(c.responded) - c.RoundTrip}
 	c.window = max(c.window, unanswered)
-	wasIdle := unanswered == 1 && a.afterResponse >= idleTime
-	full := unanswered == c.window && !wasIdle // the client can send no more until it has a response
+	// As far as is known, the client can send no more until it has a response. That always holds for one that waits for each.
+	full := unanswered == c.window
+	paceChange, responseChange := (a.afterRequest - c.last.afterRequest).Abs(), (a.afterResponse - c.last.afterResponse).Abs()
+	steady := a.afterRequest >= turnaround && paceChange < a.afterRequest/2
 
-	var evidence int
 	switch {
-	case full:
-		evidence = -strong
-	case wasIdle:
-		evidence = 1
-	case unanswered == 1:
-		evidence = a.keepsSchedule(c.last)
-	case min(a.afterRequest, a.afterResponse) < turnaround: // part of a burst, or the answer to a response
-		evidence = -1
-	default: // it has sent again, with nothing to prompt it
-		evidence = strong
+	case full || !steady:
+		c.score += contra
+	case unanswered > 1 && a.afterResponse >= turnaround: // it has sent again, with nothing to prompt it
+		c.score += pro
+	case max(paceChange, responseChange) < noise: // the latency was the same, which shows nothing
+	case 2*paceChange < responseChange: // it has kept its distance to the last request, and not to the response
+		c.score += pro
+	default:
+		c.score += contra
 	}
-	c.score = min(max(c.score+evidence, 0), maxScore)
+	c.score = min(max(c.score, 0), maxScore)
 	c.requested, c.last = now, a
 	return c.score >= minScore && !full
-}
-
-// keepsSchedule looks at how the client has reacted to a response that was faster or slower than the one before. It returns 1 if
-// the client kept its distance to the last request, -1 if it kept its distance to the response, and 0 if the latency was the same.
-func (a arrival) keepsSchedule(before arrival) int {
-	fromRequest, fromResponse := a.afterRequest-before.afterRequest, a.afterResponse-before.afterResponse
-	switch latencyChange := fromRequest - fromResponse; {
-	case latencyChange.Abs() < noise:
-		return 0
-	case fromRequest.Abs() < fromResponse.Abs():
-		return 1
-	}
-	return -1
 }

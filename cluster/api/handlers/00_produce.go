@@ -336,8 +336,7 @@ func (d *delayedProduce) append() appendStop {
 	topics := d.req.Topics
 	if len(d.resp.Topics) == 0 {
 		d.txnDenied = !d.mayTransact()
-		// The end of a transaction waits for its records. Nobody waits for a request with acks=0.
-		d.group.Delayable = d.req.TransactionID == nil && (d.r.Delayable || d.req.Acks == 0)
+		d.group.Delayable = d.r.Delayable && d.req.TransactionID == nil // the end of a transaction waits for its records
 	}
 	for i := max(len(d.resp.Topics)-1, 0); i < len(topics); i++ {
 		rt := &topics[i]
@@ -388,6 +387,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		return tooCostly(rp.Records)
 	}
 	if p != nil && d.stage <= stageAttempt && !p.Loaded() {
+		p.Log().NoteUnloadedAppend()
 		return appendStop{reason: stopWouldBlock}
 	}
 	where := position{i, j}

@@ -250,7 +250,7 @@ func TestWhichProducesMayDelayTheirCommit(t *testing.T) {
 	}{
 		{acks: -1, delayable: true, want: true},
 		{acks: -1},
-		{acks: 0, want: true},
+		{acks: 0},
 		{acks: -1, delayable: true, transaction: new("id")},
 	} {
 		req := kmsg.ProduceRequest{Version: 9, Acks: tc.acks, TransactionID: tc.transaction}

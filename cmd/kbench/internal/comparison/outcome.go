@@ -95,9 +95,6 @@ func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
 		if c.faulty() {
 			return "faults on " + c.System
 		}
-		if c.kind() == report.KbenchLate && show.Per == nil && o.soundMedian(show.Of, c.System) {
-			continue
-		}
 		for _, kind := range unsoundFor(show.Of.Figure) {
 			if strings.HasPrefix(c.Fault, kind) && (c.Run == show.Of.Run || show.Per != nil && c.Run == show.Per.Run) {
 				why = kind + " on " + c.System
@@ -105,23 +102,6 @@ func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
 		}
 	}
 	return why
-}
-
-// soundMedian reports whether a figure is a p50 of which kbench's own median lateness explains less than half in every round.
-// Rare pauses falsify only the higher percentiles.
-func (o *Outcome) soundMedian(ref scenario.Ref, system string) bool {
-	f, err := FigureOf(ref.Figure)
-	if err != nil || !strings.HasSuffix(f.Name, ".p50") {
-		return false
-	}
-	return !slices.ContainsFunc(o.Runs, func(m Measured) bool {
-		if m.System != system || m.Run != ref.Run {
-			return false
-		}
-		p50, _ := f.in(m.Result)
-		late := decoded(m.Result).Lateness
-		return late == nil || late.P50 == 0 || 2*float64(late.P50)*perMilli >= p50
-	})
 }
 
 // Faulty reports whether a run has failed.

@@ -43,7 +43,7 @@ func TestASharedQuotaIsNotKbenchsOwn(t *testing.T) {
 }
 
 func TestAFullMachineIsNormalWithoutARate(t *testing.T) {
-	r := Result{Lateness: &Lateness{0, 8 * time.Millisecond, 18 * time.Millisecond}, Produce: new(Flow)}
+	r := Result{Lateness: &Lateness{8 * time.Millisecond, 18 * time.Millisecond}, Produce: new(Flow)}
 	r.Produce.Latency.Count, r.Produce.Latency.P99 = 1, 3*time.Millisecond
 	r.WarnOfOwnLimits()
 	if len(r.Warnings) > 0 {
@@ -58,13 +58,12 @@ func TestOwnLimits(t *testing.T) {
 		throttled int64
 		want      string
 	}{
-		"on time":          {Lateness{0, ms, 20 * ms}, 0, ""},
-		"hardly throttled": {Lateness{0, ms, 20 * ms}, 2, ""},
-		"starved": {Lateness{0, ms, 20 * ms}, 90,
-			"limited by kbench: a CPU quota of 0.1 cores throttled it in 90 of 100 periods"},
-		"late for half the p99": {Lateness{0, 60 * ms, 90 * ms}, 0, "kbench was late: by 60ms at p99"},
-		"late by its quota":     {Lateness{0, 60 * ms, 90 * ms}, 9, "in 9 of 100 periods"},
-		"one pause in an hour":  {Lateness{0, ms, 2 * time.Second}, 0, "and 2s at most"},
+		"on time":               {Lateness{ms, 20 * ms}, 0, ""},
+		"hardly throttled":      {Lateness{ms, 20 * ms}, 2, ""},
+		"starved":               {Lateness{ms, 20 * ms}, 90, "limited by kbench: a CPU quota of 0.1 cores throttled it in 90 of 100 periods"},
+		"late for half the p99": {Lateness{60 * ms, 90 * ms}, 0, "kbench was late: by 60ms at p99"},
+		"late by its quota":     {Lateness{60 * ms, 90 * ms}, 9, "in 9 of 100 periods"},
+		"one pause in an hour":  {Lateness{ms, 2 * time.Second}, 0, "and 2s at most"},
 	} {
 		r := Result{Lateness: &c.late, Client: Cost{Cores: 0.1}, Produce: &Flow{TargetRate: 1}}
 		r.CPUQuota = &machine.Throttling{Cores: 0.1, Periods: 100, Throttled: c.throttled}

@@ -139,7 +139,7 @@ func (r *Result) add(other *Result) error {
 	r.Broker, r.OtherCores, r.Limits, r.OfLimits, r.Integrity, r.Backlog, r.StolenPercent, r.BusyPercent = nil, nil, nil, nil, nil, nil, 0, 0
 	r.WholeMachine, r.CPUQuota = nil, nil
 	if a, b := r.Lateness, other.Lateness; a != nil && b != nil { // the latest process stands for all
-		r.Lateness = &Lateness{max(a.P50, b.P50), max(a.P99, b.P99), max(a.Max, b.Max)}
+		r.Lateness = &Lateness{max(a.P99, b.P99), max(a.Max, b.Max)}
 	} else {
 		r.Lateness = nil
 	}

@@ -27,7 +27,6 @@ const (
 // Lateness says how late kbench has woken up for a fixed schedule that does not depend on the cluster.
 // Latencies at a fixed rate include it.
 type Lateness struct {
-	P50 time.Duration `json:"p50_ns,omitempty"` // 0 in the results of earlier releases
 	P99 time.Duration `json:"p99_ns"`
 	Max time.Duration `json:"max_ns"`
 }
