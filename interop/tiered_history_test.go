@@ -376,6 +376,9 @@ func (h *historyRun) checkCopies(point listedPoint, suffix string) {
 		}
 		h.run("", "restore topic "+topic.Name+" --as "+topic.Name+suffix+point.at())
 		h.read(state, topic.Name, suffix)
+		if topic.Name != historyTable {
+			h.dropDeleted(state, topic.Name, topic.Starts)
+		}
 		h.run("", "topic delete "+topic.Name+suffix)
 	}
 	offsets := h.run("", "restore offsets "+historyGroup+point.at())
@@ -383,6 +386,24 @@ func (h *historyRun) checkCopies(point listedPoint, suffix string) {
 		h.t.Fatalf("%v in %q", err, offsets)
 	}
 	h.check(point, state, "the copy")
+}
+
+// dropDeleted checks that the copy of a tiered topic has the records that were deleted before its point, and then leaves them out.
+func (h *historyRun) dropDeleted(state historyState, topic string, starts []int64) {
+	written := stateAfter(h.ledger.steps).records
+	for i, start := range starts {
+		p := historyPartition{topic, int32(i)}
+		if state.starts[p] != 0 {
+			h.t.Errorf("the copy of %v starts at %d, without the deleted records", p, state.starts[p])
+		}
+		state.starts[p] = start
+		state.records[p] = slices.DeleteFunc(state.records[p], func(r historyRecord) bool {
+			if r.offset < start && !slices.Contains(written[p], r) {
+				h.t.Errorf("the copy of %v has %v, which was not committed", p, r)
+			}
+			return r.offset < start
+		})
+	}
 }
 
 // restoreCluster restores a point into a new cluster, and returns the ledger with which that continues.

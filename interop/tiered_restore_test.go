@@ -110,10 +110,13 @@ type restoreReport struct {
 // listedPoint is a recovery point in a restoreReport.
 type listedPoint struct {
 	Taken  time.Time
-	Topics []struct {
-		Name         string
-		Starts, Ends []int64
-	}
+	Topics []listedTopic
+}
+
+// listedTopic is a topic in a listedPoint.
+type listedTopic struct {
+	Name         string
+	Starts, Ends []int64
 }
 
 // at returns the flag that selects the point.

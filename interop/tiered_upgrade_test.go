@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -76,6 +77,9 @@ func TestTieredUpgrade(t *testing.T) {
 			if release.atLeast(t, firstWithLinks) && !hasHistory {
 				t.Run("mixed", func(t *testing.T) { testHistoryBesideRelease(t, old) })
 			}
+			if hasHistory {
+				t.Run("mixed", func(t *testing.T) { testTrimsBesideRelease(t, old) })
+			}
 		})
 	}
 }
@@ -118,6 +122,41 @@ func testHistoryBesideRelease(t *testing.T, old string) {
 	}
 	awaitRecoveryPoint(t, b.run)
 	b.loseAndRestore(true)
+}
+
+// testTrimsBesideRelease deletes records before an upgrade, after each node's, and after each node's rollback. All listed points
+// must stay whole, and the first, which alone has the first deleted record, must stay listed.
+func testTrimsBesideRelease(t *testing.T, old string) {
+	b := newEarlierBucket(t, old)
+	awaitRecoveryPoint(t, b.run)
+	trims := 0
+	trim := func() {
+		trims++
+		b.run("", fmt.Sprint("topic delete-records orders --before ", trims))
+		awaitRecoveryPoint(t, b.run)
+		b.run("", "restore verify")
+	}
+	trim()
+	for _, binary := range []string{suite.spec.Binary, old} {
+		for _, node := range b.nodes {
+			b.restart(node, binary)
+			b.run("more\n", "produce orders")
+			trim()
+		}
+		whole := func(point listedPoint) bool {
+			return slices.ContainsFunc(point.Topics, func(in listedTopic) bool { return in.Name == "orders" && in.Starts[0] == 0 && in.Ends[0] > 0 })
+		}
+		points := b.list().Points
+		i := slices.IndexFunc(points, whole)
+		if i < 0 {
+			t.Fatal("no point has the first record")
+		}
+		name := fmt.Sprint("copy", trims)
+		b.run("", "restore topic orders --as "+name+points[i].at())
+		if got := b.run("", "consume "+name+" -n 1"); got != b.values[0]+"\n" {
+			t.Errorf("the copy begins with %q", got)
+		}
+	}
 }
 
 // earlierBucket is a bucket that an earlier release has created, with the cluster that owns it now.

@@ -22,8 +22,8 @@ var remoteKeys = []*Def{
 		"Interval between the recovery points to which a restore of the cluster returns, in milliseconds, unless "+
 			"remote.log.upload.max.delay.ms is shorter. Each one uploads the new records of all tiered and compacted partitions."),
 	live(clusterWide(own(Long, BackupRetention, null, atLeast(0),
-		"Time for which older recovery points, and the records that they need, stay in the store, in milliseconds. 0 keeps only the "+
-			"newest point. The default is one day, or remote.log.delete.grace.ms if that is shorter. In a store that release 0.6 or "+
+		"Time for which the deleted records of tiered topics, and older recovery points, stay in the store, in milliseconds. 0 keeps only "+
+			"the newest point. The default is one day, or remote.log.delete.grace.ms if that is shorter. In a store that release 0.6 or "+
 			"earlier has begun, it is 0 until this key has been set."))),
 	own(String, "remote.log.cache.dir", "", notNull{},
 		"Directory for records downloaded from the object store. Each broker needs its own. Empty means remote-log-index-cache in the first log directory."),

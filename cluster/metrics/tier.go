@@ -130,7 +130,7 @@ func (c *catalogue) backups() func(*sink, *Tiering) {
 func (c *catalogue) bucket() func(*sink, *Tiering) {
 	writable := c.gauge("tier_store_writable", "1 while this broker may write to the object store: the store responds, honours conditional writes and belongs to this cluster. Otherwise 0.")
 	requests := c.counter("tier_store_requests_total", "Calls to the object store.")
-	failures := c.counter("tier_store_errors_total", "Failed calls to the object store, by cause: denied (wrong credentials or permissions), no_bucket, conditions_ignored (the store ignores conditional writes), other_owner (another cluster uses the prefix), wrong_store (the store is not the one that the cluster has used), other_copy (a copy of the cluster has written to it), timeout, unavailable.", "cause")
+	failures := c.counter("tier_store_errors_total", "Failed calls to the object store, by cause: denied (wrong credentials or permissions), no_bucket, conditions_ignored (the store ignores conditional writes), other_owner (another cluster uses the prefix), wrong_store (the store is not the one that the cluster has used), other_copy (a copy of the cluster has written to it), full (no space, or a quota), timeout, unavailable.", "cause")
 	return func(s *sink, t *Tiering) {
 		stats := t.Bucket.Stats()
 		s.flag(writable, t.Bucket.Writable() == nil)

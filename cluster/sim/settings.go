@@ -147,7 +147,7 @@ func (sh *shape) setCommon(s *settings) {
 		s.set(500, "remote.log.manager.task.interval.ms", "log.initial.task.delay.ms")
 		s.set(2000, "remote.log.upload.max.delay.ms")
 		s.set(5000, "remote.log.backup.interval.ms", "remote.log.delete.grace.ms")
-		s.set(15000, configs.BackupRetention)
+		s.set(backupRetention.Milliseconds(), configs.BackupRetention)
 		s.set(2, "remote.log.manager.copier.thread.pool.size", "remote.log.reader.threads")
 	}
 	if sh.Tiered || sh.Snapshots {

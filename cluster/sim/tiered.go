@@ -36,6 +36,8 @@ type remoteLog struct {
 	deleted int64
 	// manifest is the latest one that the store has had.
 	manifest manifest.Manifest
+	// recent has the ranges that its start has passed lately.
+	recent []deletedRange
 	// verified holds the names of the segments whose records were compared with the committed ones.
 	verified map[string]bool
 }
@@ -180,6 +182,7 @@ func (c *checks) uploaded(name partition, p manifest.Partition) {
 		c.w.failf("%s: manifest %d of epoch %d has replaced manifest %d of epoch %d",
 			name, m.Sequence, m.LeaderEpoch, before.Sequence, before.LeaderEpoch)
 	}
+	c.keepsDeleted(name, &known.remote.manifest, m)
 	known.remote.manifest = *m
 	from, to := known.keptFrom(name), known.remote.offloaded
 	if from < to && (len(segments) == 0 || max(m.Start, segments[0].Base) > from || m.End() < to) {

@@ -9,7 +9,7 @@
 // starve the others. A task with nothing to do makes no call to the store.
 //
 //	leader    fence.go      read the manifest, compare it with the log, and write it with this epoch
-//	          retention.go  raise the log start, write the manifest, then delete the objects
+//	          retention.go  raise the log start, write the manifest, and delete the objects when they have expired
 //	          upload.go     write the records, then the index, then the manifest
 //	          merge.go      replace small segments in which no recovery point ends by one
 //	          sweep.go      delete the objects that the manifest does not name
@@ -58,6 +58,8 @@
 //     log has the same leader epoch at that segment's last offset. Each new leader epoch withdraws the
 //     permission, and a follower trusts only a manifest that its current leader wrote.
 //   - An object is deleted only after a manifest without it was written, and no recovery point needs it.
+//   - The manifest notes the offsets that the log start passes, and their segments stay until that note
+//     is older than remote.log.backup.retention.ms. So undoing a deletion needs no recovery point.
 //   - Records leave the bucket only by retention, by a deletion that the metadata or an operator confirms,
 //     after an unclean election, or after a claim of the bucket. In any other case, a leader whose log
 //     lacks uploaded records stops uploading.

@@ -71,8 +71,8 @@ func (p *points) expire(stored *backup.Points) bool {
 	if stored.Safe == nil || stored.Safe.Cluster != p.m.cfg.Image().Identity() {
 		return false
 	}
-	if retention := p.retention(); retention > 0 {
-		return stored.Expire(p.earliest().Add(-retention))
+	if kept := p.retention(); kept > 0 {
+		return stored.Expire(p.earliest().Add(-kept))
 	}
 	had := len(stored.History) > 0
 	stored.History = nil // also those of a clock that was ahead
@@ -103,12 +103,14 @@ func (p *points) warnOfLessRetention() {
 	}
 }
 
-// mayExpire reports whether a task's partition may give up deleted records: the retention is known, and no copy is unfinished.
-func (p *points) mayExpire(t *task) bool {
+// retentionFor returns the retention, once the points have been read during a task. copying is set if its topic has an unfinished copy.
+func (p *points) retentionFor(t *task) (_ time.Duration, known, copying bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	ofTopic := func(c *backup.Copy) bool { return c.Source == t.p.id.TopicID }
-	return !p.knownAt.Before(t.started) && !slices.ContainsFunc(p.known.Copies, ofTopic)
+	if p.knownAt.Before(t.started) {
+		return 0, false, false
+	}
+	return p.retention(), true, slices.ContainsFunc(p.known.Copies, func(c *backup.Copy) bool { return c.Source == t.p.id.TopicID })
 }
 
 // needs is what the recovery points may need of a partition.

@@ -116,9 +116,8 @@ func TestWrongRetentionCanBeUndoneTheNextMorning(t *testing.T) {
 	c.work(6 * time.Hour)
 
 	kept := c.expectAllPoints()
-	whole := func(p *backup.Point) bool { return len(c.restored(p)) == had }
-	expect(c.world, "a point has all records from before the mistake", slices.ContainsFunc(kept, whole), true)
-	expect(c.world, "points of more than an hour ago are thinned out", len(kept) <= 12+11+2, true)
+	expect(c.world, "a copy has all records from before the mistake", bytes.HasPrefix(c.copiedRecords(), c.records[:had]), true)
+	expect(c.world, "points of more than an hour ago are thinned out", len(kept) <= 12+11+4, true)
 
 	c.work(day)
 	expect(c.world, "the records are gone after a day", len(c.store.Keys(first.Prefix()+"00000000000000000000")), 0)

@@ -30,7 +30,7 @@ func TestPointKeepsOnlyItsOwnSegments(t *testing.T) {
 			c.run(3 * interval)
 			expect(c.world, "the size of the log during the upload", c.out.Log().Size(), 0)
 			c.run(30 * time.Second)
-			c.expectPoint("after the upload", map[string]int64{"retention": 2}[name], 2, 1)
+			c.expectPoint("after the upload", 0, 2, 1)
 		})
 	}
 }

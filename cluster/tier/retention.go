@@ -71,15 +71,21 @@ func (l *leader) deletedBelow(m *manifest.Manifest, start int64) []manifest.Dele
 
 // unexpired returns the deletions whose records stay in the store.
 func (l *leader) unexpired(deleted []manifest.Deletion) []manifest.Deletion {
-	if len(deleted) == 0 || !l.m.points.mayExpire(l.task) {
+	if len(deleted) == 0 {
+		return nil
+	}
+	retention, known, copying := l.m.points.retentionFor(l.task)
+	switch {
+	case known && retention == 0: // this also erases what a clock that was ahead has dated
+		return nil
+	case !known || copying:
 		return deleted
 	}
-	retention := l.m.points.retention()
 	if planted.Is(planted.DeletedTooEarly) {
 		retention /= 4
 	}
 	young := func(d manifest.Deletion) bool { return l.earliest().Sub(time.UnixMilli(d.At)) < retention }
-	if i := slices.IndexFunc(deleted, young); i >= 0 && retention > 0 { // 0 also erases what a clock that was ahead has dated
+	if i := slices.IndexFunc(deleted, young); i >= 0 {
 		return deleted[i:]
 	}
 	return nil

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"encoding/json"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -44,13 +47,14 @@ func TestMistakesAreUndoneManyPointsLater(t *testing.T) {
 		u.awaitPoint()
 	}
 
-	u.contains(exitOK, "restore topic orders --as newest", "Older recovery points have records that this restore lacks: orders 3 (--at ")
+	u.says("Restored.", words("restore topic orders --as all")...)
+	u.prints("first\nsecond\nthird\nfourth\n", words("consume all --exit-at-end")...)
 	u.says("Restored.", words("restore topic orders --as old"+before)...)
 	u.prints("first\nsecond\nthird\n", words("consume old --exit-at-end")...)
 	u.prints("orders,0,1\n", words("restore offsets billing"+before)...)
 	u.prints("orders,0,4\n", words("restore offsets billing")...)
 	u.fails(exitFailed, "the oldest recovery point is that of", words("restore topic orders --as older --at 9h")...)
-	u.contains(exitFailed, "restore topic orders --as older"+empty, "another recovery point has 3 deleted records of orders: --at ")
+	u.contains(exitFailed, "restore topic orders --as older"+empty, "has no records of a topic orders")
 	u.fails(exitFailed, "nobody", words("restore offsets nobody"+before)...)
 	u.fails(exitUsage, "--at needs --as", words("restore topic orders"+before)...)
 	u.fails(exitUsage, "in the future", words("restore list --at 2200-01-01T00:00:00Z")...)
@@ -117,4 +121,116 @@ func TestRestoreClusterAtAnOlderPoint(t *testing.T) {
 		t.Errorf("a point that was given up is listed:\n%s", listed)
 	}
 	u.says("Verified.", "restore", "verify")
+}
+
+// wayBack runs a command that loses records, and returns the restore that it prints, for a copy with the given name.
+func (u *bucketUser) wayBack(mistake, name string) string {
+	u.t.Helper()
+	stdout, stderr := u.run(exitOK, words(mistake)...)
+	match := regexp.MustCompile(`run kserver (restore topic \S+ --as) NAME( --at \S+)? before `).FindStringSubmatch(stdout + stderr)
+	if match == nil {
+		u.t.Fatalf("kserver %s names no way back:\n%s%s", mistake, stdout, stderr)
+	}
+	return match[1] + " " + name + match[2]
+}
+
+// awaitReported waits until the commands name a recovery point that is taken after the call.
+func (u *bucketUser) awaitReported() {
+	now := time.Now()
+	u.await("a report of a recovery point", func() bool {
+		var health struct {
+			Backup struct {
+				Point struct{ Taken time.Time } `json:"recovery_point"`
+			}
+		}
+		_, stdout, _ := u.execute("cluster", "health", "-o", "json")
+		return json.Unmarshal([]byte(stdout), &health) == nil && health.Backup.Point.Taken.After(now)
+	})
+}
+
+func TestPrintedCommandsUndoMistakes(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	node := u.startOne(words("--log.retention.check.interval.ms 50 --override log.initial.task.delay.ms=0 --log.cleaner.backoff.ms 50")...)
+	u.storeOrders("first", "second")
+	u.run(exitOK, words("topic create table -c cleanup.policy=compact -c min.compaction.lag.ms=3600000 -c segment.ms=1 "+
+		"-c min.cleanable.dirty.ratio=0")...)
+	for _, value := range []string{"1", "2", "3"} {
+		u.run(exitOK, words("produce table --key k --value "+value)...)
+	}
+	u.awaitReported()
+	trimmed := u.wayBack("topic delete-records orders --before 1", "trimmed")
+	compacted := u.wayBack("topic alter table -c min.compaction.lag.ms=0", "uncompacted")
+	u.await("the compaction", func() bool {
+		stdout, _ := u.run(exitOK, words("consume table --exit-at-end")...)
+		return !strings.Contains(stdout, "1")
+	})
+	u.awaitReported()
+	expired := u.wayBack("topic alter orders -c retention.ms=1", "expired")
+	u.awaitListed("orders", 2, func(_ *restore.Report, t *restore.Topic) bool { return t.Start(0) == 2 })
+
+	// A record that is deleted before its upload leaves a gap.
+	u.run(exitOK, words("config set topic orders retention.ms=-1 remote.log.copy.disable=true")...)
+	u.run(exitOK, words("produce orders --value lost")...)
+	deleteRecordsBefore(t, node.address, 3)
+	u.run(exitOK, words("config unset topic orders remote.log.copy.disable")...)
+	u.run(exitOK, words("produce orders --value last")...)
+	u.awaitStored("orders", 4)
+
+	for name, command := range map[string]string{"trimmed": trimmed, "expired": expired} {
+		u.contains(exitOK, command, "Restored with gaps.", "the copy lacks 1 offsets before 4")
+		u.prints("first\nsecond\nlast\n", words("consume "+name+" --exit-at-end")...)
+	}
+	u.contains(exitOK, compacted, "Restored.", "It is not compacted")
+	u.contains(exitOK, "config get topic uncompacted min.compaction.lag.ms", "9223372036854775807")
+	u.prints("1\n2\n3\n", words("consume uncompacted --exit-at-end")...)
+	u.says("Verified.", "restore", "verify")
+}
+
+func TestLessBackupRetentionIsALoss(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	u.startOne()
+	u.storeOrders("first")
+	u.awaitReported()
+	const lower = "config set broker default remote.log.backup.retention.ms=7"
+	u.contains(exitOK, lower+" --dry-run", "The backup of all topics loses the deleted records and recovery points that are older than 7 ms")
+	u.run(exitOK, words("topic protect orders")...)
+	u.contains(exitFailed, lower, "Topic orders matches orders")
+	u.run(exitOK, words("config set broker default remote.log.backup.retention.ms=604800000")...)
+	u.contains(exitFailed, "config unset broker default remote.log.backup.retention.ms", "Topic orders matches orders")
+}
+
+func TestRestoreAtAPointWithFewerPartitions(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	node := u.startOne()
+	u.storeOrders("early")
+	before := u.awaitPoint()
+	u.run(exitOK, words("topic alter orders --partitions 2")...)
+	u.run(exitOK, words("produce orders -p 1 --value late")...)
+	u.awaitListed("orders", 1, func(_ *restore.Report, t *restore.Topic) bool { return len(t.Stored) == 2 && t.End(1) == 1 })
+	u.contains(exitOK, "restore topic orders --as copy"+before, "copy 1 tiered")
+	u.lose(node)
+
+	u.startOne()
+	u.contains(exitOK, "restore cluster --without copy"+before, "topic orders has 1 partitions again", "orders 1 tiered")
+	u.contains(exitOK, "restore newer orders", "late")
+	u.run(exitOK, words("topic alter orders --partitions 2")...)
+	u.awaitPoint() // the new partition holds none back
+	u.run(exitOK, words("produce orders -p 1 --value again")...)
+	u.prints("again\n", words("consume orders -p 1 --exit-at-end")...)
+	u.awaitPoint()
+	u.says("Verified.", "restore", "verify")
+}
+
+func TestHealthFailsOnAStoreThatHasNeverWorked(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	u.dir = filepath.Join(u.dir, "missing")
+	u.startOne()
+	u.await("a failed health check", func() bool {
+		code, stdout, _ := u.execute("cluster", "health")
+		return code == exitFailed && strings.Contains(stdout, "no_bucket")
+	})
 }

@@ -98,7 +98,7 @@ func printDropped(out *strings.Builder, r *restore.Report) {
 	}
 	if len(dropped) > 0 {
 		fmt.Fprintf(out, "Deleted records that the recovery point still has: %s.\n", firstOf(dropped))
-		out.WriteString("kserver restore topic TOPIC --as NAME brings them back.\n")
+		out.WriteString("While the bucket keeps them, kserver restore topic TOPIC --as NAME brings them back.\n")
 	}
 }
 

@@ -186,10 +186,10 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 	b.produce(p, 1)
 	b.clock.Advance(interval)
 	if n := b.store.Calls(objstoretest.Put) - puts; n != 2 || b.snapshotEnd() != 21 {
-		t.Errorf("%d writes for offset %d, want the last part and the head for 21", n, b.snapshotEnd())
+		t.Errorf("%d writes for offset %d, want a part and the head for 21", n, b.snapshotEnd())
 	}
-	if keys := b.store.Keys(snapshotsPrefix); len(keys) != 4 {
-		t.Errorf("objects %v, want three parts and the head", keys)
+	if keys := b.store.Keys(snapshotsPrefix); len(keys) != 5 {
+		t.Errorf("objects %v, want three parts, one with the new record, and the head", keys)
 	}
 }
 

@@ -27,6 +27,8 @@ type Stored struct {
 	Topic       string `json:"-"` // empty if the manifest is lost
 	LeaderEpoch int32  `json:"-"`
 	LastEpoch   int32  `json:"-"` // of the last record in tiered segments
+	// KeptFrom is the first offset of tiered segments, with the deleted records that a copy brings back.
+	KeptFrom int64 `json:"-"`
 	// Newer counts the offsets that the bucket has after End, if that is a recovery point. It includes transaction markers.
 	Newer int64 `json:"newer,omitempty"`
 	// Dropped counts the offsets from Start on that the partition has deleted since that point.
@@ -123,7 +125,10 @@ func (c *copies) stored() (s *Stored) {
 	if m := c.manifest; m != nil {
 		s = &Stored{Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch}
 		last, ok := m.Last()
-		s.LastEpoch = last.LastEpoch
+		s.LastEpoch, s.KeptFrom = last.LastEpoch, m.Start
+		if len(m.Deleted) > 0 {
+			s.KeptFrom = m.Deleted[0].Start
+		}
 		if ok && last.MaxTimestamp >= 0 {
 			s.Until = time.UnixMilli(last.MaxTimestamp).UTC()
 		}

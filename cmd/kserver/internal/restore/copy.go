@@ -140,14 +140,19 @@ func (r *Restorer) beginCopy(ctx context.Context, m *backup.Metadata, source *To
 }
 
 // pointOf returns a live topic's part of the recovery point, or nil if the copy takes the newest records: List shows those, or
-// some that are newer than the point have been deleted. newest has the newest records.
+// they add deleted records to all that the point has. newest describes them.
 func pointOf(newest *Topic, points *backup.Points, m *backup.Metadata) *backup.Point {
 	t := &Topic{Topic: newest.Topic}
 	(&Report{Topics: []*Topic{t}}).returnTo(points, m)
+	var deletedNewer, onlyInPoint bool
 	for i, s := range newest.Stored {
-		if s != nil && !s.Snapshot && s.Start > t.point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)}).End {
-			return nil
+		if mark := t.point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)}); s != nil && !s.Snapshot {
+			deletedNewer = deletedNewer || s.Start > mark.End
+			onlyInPoint = onlyInPoint || mark.Start < min(mark.End, s.KeptFrom)
 		}
+	}
+	if deletedNewer && !onlyInPoint {
+		return nil
 	}
 	return t.point.Only(t.ID, t.ID)
 }
@@ -222,9 +227,12 @@ func (r *Restorer) warnOfMissed(t *Topic, report *Report) {
 		case t.point == nil:
 			report.warnf("partition %d: the offsets %d to %d were deleted before their upload, so neither topic has them",
 				i, s.End, s.End+s.Missed-1)
+		case r.At.IsZero():
+			report.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point, so neither topic has them",
+				i, s.End, s.End+s.Missed-1)
 		default:
-			report.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point: "+
-				"a new copy without --at has those that were uploaded", i, s.End, s.End+s.Missed-1)
+			report.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point: a copy without --at may have them",
+				i, s.End, s.End+s.Missed-1)
 		}
 	}
 }

@@ -1,0 +1,147 @@
+package tier
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/manifest"
+	"kserver/internal/retention"
+	"kserver/protocol/recordbatch"
+)
+
+// copyOf does what kserver restore topic --as does with the bucket, and returns the first partition of the copy.
+func (c *historyWorld) copyOf(source metadata.UUID, point *backup.Point) manifest.Partition {
+	c.Helper()
+	copied := &backup.Copy{Name: "copy", ID: metadata.UUID{7, byte(len(c.store.Keys("")))}, Source: source, Point: point.Only(source, source)}
+	c.must(copied.WritePartition(c.Context(), c.store, 0, rand.NewChaCha8([32]byte{})))
+	p := manifest.Partition{TopicID: copied.ID}
+	_, err := backup.Verify(c.Context(), c.store, p, nil, backup.Downloaded)
+	c.must(err)
+	return p
+}
+
+// copiedRecords returns the records of a copy of the tiered topic.
+func (c *historyWorld) copiedRecords() (records []byte) {
+	c.Helper()
+	p := c.copyOf(topicID, nil)
+	m, _, err := manifest.Load(c.Context(), c.store, p)
+	c.must(err)
+	segments, err := m.SegmentsAfter(c.Context(), c.store, m.Start)
+	c.must(err)
+	for _, s := range segments {
+		records = append(records, c.store.Bytes(p.LogKey(s))...)
+	}
+	return records[(m.Start-m.Base())*batchBytes:]
+}
+
+// Each mistake lasts for a random time, and the leader changes meanwhile. The copy is made at the last moment that a command promises.
+func TestDeletedRecordsStayForTheRetention(t *testing.T) {
+	const kept, step = 6 * time.Hour, 5 * time.Minute
+	for seed := range uint64(4) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		c := newHistoryWorldOf(t, kept, step)
+		c.work(time.Duration(2+random.IntN(30)) * step)
+		c.run(time.Duration(random.Int64N(int64(step))))
+		mistake := c.clock.Now()
+		if seed%2 == 0 {
+			c.setRetention((2 * step).Milliseconds())
+		} else {
+			c.must(c.out.Log().SetLogStartOffset(c.manifest().End()))
+		}
+		c.work(time.Duration(1+random.IntN(30)) * step)
+		c.host(c.other, "t", topicID, 1)
+		c.work(time.Duration(1+random.IntN(30)) * step)
+		c.run(mistake.Add(kept).Sub(c.clock.Now()) - time.Millisecond)
+		expect(c.world, "records were deleted", c.manifest().Start > 0, true)
+		expect(c.world, fmt.Sprint("seed ", seed, ": the copy has all records"), bytes.Equal(c.copiedRecords(), c.records), true)
+		expect(c.world, "the metric counts them", c.other.Stats().HistoryBytes > 0, true)
+
+		c.run(kept/deletionSlots + 4*step)
+		expect(c.world, "the first record is gone afterwards", len(c.store.Keys(first.Prefix()+"00000000000000000000")), 0)
+	}
+}
+
+func TestCopyPassesRecordsThatWereNeverUploaded(t *testing.T) {
+	c := newHistoryWorld(t, day)
+	var want []byte
+	for range 3 {
+		from := len(c.records)
+		c.work(2 * snapshotInterval)
+		want = append(want, c.records[from:]...)
+		c.records = append(c.records, c.other.produce(0, 2, c.clock.Now())...)
+		c.run(0)
+		c.must(c.out.Log().SetLogStartOffset(c.out.HighWatermark()))
+		c.run(snapshotInterval)
+	}
+	expect(c.world, "the copy has the uploaded records", bytes.Equal(c.copiedRecords(), want), true)
+	stored, err := (&backup.Copy{Source: topicID}).Stored(c.Context(), c.store, 0)
+	c.must(err)
+	expect(c.world, "the offsets that it lacks, within and after it", [2]int64{stored.Gaps, stored.Missed}, [2]int64{4, 2})
+
+	c.store.Remove(c.store.Keys(first.Prefix())[0])
+	stored, err = (&backup.Copy{Source: topicID}).Stored(c.Context(), c.store, 0)
+	c.must(err)
+	expect(c.world, "the start and the gaps after a loss", [2]int64{stored.Start, stored.Gaps}, [2]int64{4, 4})
+}
+
+// The mistake is corrected before the next point, so no two points differ in their settings.
+func TestLastPointBeforeMoreCompactionStays(t *testing.T) {
+	const kept, step = 6 * time.Hour, 5 * time.Minute
+	tableID := metadata.UUID{2}
+	for seed := range uint64(4) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		c := newHistoryWorldOf(t, kept, step)
+		setLag := func(ms int64) {
+			c.config.MinCompactionLagMs, c.settings.Limits = ms, retention.Limits{CompactionLagMs: ms}
+			c.host(c.taker, "table", tableID, 0, c.other)
+		}
+		setLag(day.Milliseconds())
+		table, _ := c.taker.replicas.Partition("table", 0)
+		work := func(steps int) {
+			for range steps {
+				c.write(table, 0, []byte("key"), []byte("value"))
+				c.work(step)
+			}
+		}
+		work(3 + random.IntN(30))
+		named := c.points().Safe
+		setLag(0)
+		c.must(table.Log().Seal())
+		c.must(c.taker.logs.RunCompaction())
+		setLag(day.Milliseconds())
+		work(50)
+		c.run(named.Taken.Add(kept).Sub(c.clock.Now()) - time.Millisecond)
+
+		points := c.points()
+		expect(c.world, "the other points are thinned out", len(points.History) < 12+6+6, true)
+		expect(c.world, fmt.Sprint("seed ", seed, ": the point is kept"), points.ReturnTo(named.Taken), true)
+		a, err := backup.LoadSnapshot(c.Context(), c.store, c.copyOf(tableID, points.Safe))
+		c.must(err)
+		var records int64
+		c.must(a.Read(c.Context(), c.store, 0, func(b recordbatch.Batch) error {
+			records += int64(b.Count())
+			return nil
+		}))
+		expect(c.world, "the records of the copy", records, table.Log().LogEndOffset()-50)
+	}
+}
+
+func TestSnapshotsCostWhatHasChanged(t *testing.T) {
+	c := newHistoryWorld(t, day)
+	table := c.host(c.taker, "table", metadata.UUID{2}, 0)
+	c.fill(table, 7)
+	c.work(2 * snapshotInterval)
+	_, before := c.size()
+	for range 30 {
+		c.write(table, 0, []byte("key"), make([]byte, 100))
+		c.work(snapshotInterval)
+	}
+	_, after := c.size()
+	expect(c.world, fmt.Sprint("the bucket has grown little: by ", after-before), after-before < megabyte/4, true)
+	expect(c.world, "the snapshot has few parts", len(c.snapshot(metadata.UUID{2}).Parts) <= 6, true)
+}
