@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,7 +53,12 @@ func (s *session) confirm(losses []command.Loss) error {
 	if len(losses) == 0 {
 		return nil
 	}
-	return s.askConsent(s.noteTrims(losses) + "Continue?")
+	question, asked := s.noteTrims(losses)+"Continue?", time.Now()
+	err := s.askConsent(question)
+	if err == nil && time.Since(asked) > time.Minute { // the point that it has named may no longer be the last
+		s.noteTrims(losses)
+	}
+	return err
 }
 
 // askConsent fails if a person declines. With --yes, or without a terminal, it does not ask.

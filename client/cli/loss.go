@@ -55,8 +55,14 @@ func (cc *clusterClient) backupLosses(change configChange) []command.Loss {
 	if err != nil { // the key is unset, or the cluster refuses the value
 		after = operations.DefaultBackupRetention.Milliseconds()
 	}
-	b := cc.backups()
-	if !b.unknown && (b.point == nil || b.point.RetentionMs <= after) {
+	var before int64
+	switch b := cc.backups(); {
+	case b.point != nil:
+		before = b.point.RetentionMs
+	case b.unknown:
+		before = operations.DefaultBackupRetention.Milliseconds()
+	}
+	if after >= before {
 		return nil
 	}
 	cause := "the deleted records and recovery points that are older than " + retention.Duration(after)

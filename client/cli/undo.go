@@ -67,15 +67,15 @@ func (b backups) afterTrim(loss command.Loss, bySettings bool) string {
 		return ""
 	}
 	age, kept := time.Duration(b.point.AgeMs)*time.Millisecond, time.Duration(b.point.RetentionMs)*time.Millisecond
-	before := func(d time.Duration) string { return "before " + b.point.Taken.Add(d).UTC().Format(time.RFC3339) }
+	before := "before " + b.point.Taken.Add(kept).UTC().Format(time.RFC3339)
 	atPoint := "--at " + operations.PointTime(b.point.Taken)
 	how := atPoint + " at once, before the next recovery point"
 	switch {
-	case !b.point.KeepsDeleted:
+	case !b.point.KeepsDeleted || kept <= age:
 	case slices.Contains(b.tiered, loss.Topic) && !loss.EndsTiering:
-		how = before(age + kept)
-	case bySettings && kept > age:
-		how = atPoint + " " + before(kept)
+		how = before + ". If a deleted topic had that name, give this topic's id instead"
+	case bySettings:
+		how = atPoint + " " + before
 	}
 	return fmt.Sprintf("The backup has the records up to %v ago. To get them back, run kserver restore topic %s --as NAME %s.",
 		age.Round(time.Second), loss.Topic, how)

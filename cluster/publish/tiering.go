@@ -33,8 +33,11 @@ func (p *Publisher) applyTiering(before, t *metadata.Topic, cfg *configs.Topic) 
 	}
 }
 
-// limitsOf returns which records a log keeps.
+// limitsOf returns tier.Settings.Limits.
 func limitsOf(log *engine.LogConfig) retention.Limits {
+	if !log.Tiered && !log.Compact {
+		return retention.Limits{}
+	}
 	l := retention.All
 	l.Tiered = log.Tiered
 	if log.Delete && log.RetentionMs >= 0 {

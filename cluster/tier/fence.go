@@ -170,6 +170,9 @@ func (l *leader) read() (next manifest.Manifest, writer *manifestWriter, _ error
 		l.p.learn(stored)
 	case manifest.Lost(err):
 		next.Sequence = l.now().UnixMilli() // above that of the lost manifest, which other brokers may remember
+		if known := l.p.known.Load(); known != nil {
+			next.Deleted = known.Deleted
+		}
 	default:
 		return next, nil, err
 	}

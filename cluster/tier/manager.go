@@ -76,7 +76,7 @@ type Settings struct {
 	DeleteOnDisable bool // remote.log.delete.on.disable
 	// CopyLagMs and CopyLagBytes are remote.copy.lag.ms and remote.copy.lag.bytes. -1 means the local retention.
 	CopyLagMs, CopyLagBytes int64
-	// Limits say which records the topic keeps.
+	// Limits say which records the topic keeps. They are zero if it has no backup.
 	Limits retention.Limits
 }
 
@@ -183,6 +183,9 @@ func (m *Manager) assign(id manifest.Partition, r *replica.Partition, s Settings
 func (m *Manager) Remove(t *metadata.Topic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.points.retention() > m.cfg.Grace() { // the last point with the topic then decides for how long its objects stay
+		m.noteLimits(t.ID, retention.Limits{})
+	}
 	delete(m.limits, t.ID)
 	for i := range t.Partitions {
 		id := manifest.Partition{TopicID: t.ID, Index: int32(i)}

@@ -103,14 +103,16 @@ func (p *points) warnOfLessRetention() {
 	}
 }
 
-// retentionFor returns the retention, once the points have been read during a task. copying is set if its topic has an unfinished copy.
-func (p *points) retentionFor(t *task) (_ time.Duration, known, copying bool) {
+// retentionFor returns the retention, and whether a task's topic has an unfinished copy. Both are as of knownAt, which is zero until
+// the points have been read during the task.
+func (p *points) retentionFor(t *task) (_ time.Duration, copying bool, knownAt time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.knownAt.Before(t.started) {
-		return 0, false, false
+		return 0, false, time.Time{}
 	}
-	return p.retention(), true, slices.ContainsFunc(p.known.Copies, func(c *backup.Copy) bool { return c.Source == t.p.id.TopicID })
+	ofTopic := func(c *backup.Copy) bool { return c.Source == t.p.id.TopicID }
+	return p.retention(), slices.ContainsFunc(p.known.Copies, ofTopic), p.knownAt
 }
 
 // needs is what the recovery points may need of a partition.

@@ -74,7 +74,8 @@ func (l *leader) unexpired(deleted []manifest.Deletion) []manifest.Deletion {
 	if len(deleted) == 0 {
 		return nil
 	}
-	retention, known, copying := l.m.points.retentionFor(l.task)
+	retention, copying, knownAt := l.m.points.retentionFor(l.task)
+	known := !knownAt.IsZero()
 	switch {
 	case known && retention == 0: // this also erases what a clock that was ahead has dated
 		return nil
@@ -84,7 +85,8 @@ func (l *leader) unexpired(deleted []manifest.Deletion) []manifest.Deletion {
 	if planted.Is(planted.DeletedTooEarly) {
 		retention /= 4
 	}
-	young := func(d manifest.Deletion) bool { return l.earliest().Sub(time.UnixMilli(d.At)) < retention }
+	asOf := l.earliest().Add(knownAt.Sub(l.now())) // a copy may have begun since the points were read
+	young := func(d manifest.Deletion) bool { return asOf.Sub(time.UnixMilli(d.At)) < retention }
 	if i := slices.IndexFunc(deleted, young); i >= 0 {
 		return deleted[i:]
 	}

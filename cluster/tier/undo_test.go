@@ -89,6 +89,23 @@ func TestCopyPassesRecordsThatWereNeverUploaded(t *testing.T) {
 	expect(c.world, "the start and the gaps after a loss", [2]int64{stored.Start, stored.Gaps}, [2]int64{4, 4})
 }
 
+func TestDeletedRecordsOutlastTheManifestAndTiering(t *testing.T) {
+	c := newHistoryWorld(t, day)
+	c.work(5 * snapshotInterval)
+	c.must(c.out.Log().SetLogStartOffset(2))
+	c.run(snapshotInterval)
+	c.store.Remove(first.ManifestKey())
+	c.work(5 * snapshotInterval)
+	expect(c.world, "the copy after a rebuild", bytes.Equal(c.copiedRecords(), c.records), true)
+
+	topic, _ := c.image.TopicByID(topicID)
+	c.other.Apply(topic, Settings{DeleteOnDisable: true})
+	c.taker.cfg.Protected = func(t *metadata.Topic) bool { return t.ID != topicID }
+	c.other.cfg.Protected = c.taker.cfg.Protected
+	c.run(time.Hour)
+	expect(c.world, "the copy after the end of tiering", bytes.Equal(c.copiedRecords(), c.records), true)
+}
+
 // The mistake is corrected before the next point, so no two points differ in their settings.
 func TestLastPointBeforeMoreCompactionStays(t *testing.T) {
 	const kept, step = 6 * time.Hour, 5 * time.Minute

@@ -26,7 +26,7 @@ func (e *evaluation) judgeBackup() {
 	}
 	if p := b.RecoveryPoint; p != nil && p.NoHistory {
 		h.Warnings = append(h.Warnings, "the bucket keeps no deleted records and no older recovery points, because an early release has "+
-			"begun it: set remote.log.backup.retention.ms to 86400000 for a day, or to 0 to leave it so")
+			"begun it: set remote.log.backup.retention.ms to 86400000 to keep them for a day")
 	}
 	if b.Refused > 0 {
 		h.Problems = append(h.Problems, fmt.Sprintf("the bucket has records that %s lost, and gets no new ones: the leaders' logs name them. "+

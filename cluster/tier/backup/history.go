@@ -70,7 +70,7 @@ func listHistory(ctx context.Context, store objstore.Store) (times []time.Time, 
 func (p *Points) loadHistory(ctx context.Context, store objstore.Store, times []time.Time, known *Points) error {
 	cached := map[int64]*Point{}
 	if known != nil {
-		for point := range known.Kept() {
+		for _, point := range known.History { // not Safe: it gets its Spare when it joins the history
 			cached[point.Taken.UnixNano()] = point
 		}
 	}

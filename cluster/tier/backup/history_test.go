@@ -51,6 +51,20 @@ func TestEarlierBrokerEndsTheHistory(t *testing.T) {
 	}
 }
 
+// Any broker may publish a point, and the others must learn whether its predecessor is spare.
+func TestOtherBrokersSeeThatAPointIsSpare(t *testing.T) {
+	store, known := pointsOf(t, 1)
+	points, _ := LoadPoints(t.Context(), store)
+	points.Safe.Spare, points.Pending = true, &Point{Taken: time.Unix(9, 0).UTC()}
+	points.Publish(true)
+	if err := points.Write(t.Context(), store); err != nil {
+		t.Fatal(err)
+	}
+	if seen, err := ReloadPoints(t.Context(), store, known); err != nil || !seen.History[0].Spare {
+		t.Error(seen, err)
+	}
+}
+
 func TestDamagedPointIsReported(t *testing.T) {
 	store, points := pointsOf(t, 3)
 	store.Remove(historyKey(points.History[0].Taken))

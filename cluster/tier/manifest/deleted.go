@@ -67,18 +67,23 @@ func (m *Manifest) Undeleted(ctx context.Context, store objstore.Store) (_ *Mani
 	if len(m.Deleted) == 0 {
 		return &all, 0, nil
 	}
-	found, _, err := FindAll(ctx, store, m.Partition, 0, m.Base())
+	found, _, err := FindAll(ctx, store, m.Partition, 0, m.Deleted[len(m.Deleted)-1].End)
 	if err != nil {
 		return nil, 0, err
 	}
 	for _, adjacent := range slices.Backward(adjacentRuns(m.Deleted)) {
 		last := adjacent[len(adjacent)-1]
-		end := min(last.End, all.Base()) // the rest is in a segment that is still named
+		end := last.End
+		if !all.Empty() {
+			end = min(end, all.Base()) // the rest is in that segment
+		}
+		end = lastEnd(found, end)
 		from := func(i int) []Segment {
 			return run(found, operations.Mark{Start: adjacent[i].Start, End: end, LastEpoch: last.LastEpoch})
 		}
-		complete := func(i int) bool { return adjacent[i].Start >= end || from(i) != nil }
-		if i := sort.Search(len(adjacent), complete); i < len(adjacent) {
+		// The later a range begins, the fewer segments it needs. One that begins at end or later needs none.
+		i := sort.Search(len(adjacent), func(i int) bool { return adjacent[i].Start >= end || from(i) != nil })
+		if i < len(adjacent) && (adjacent[i].Start < end || (!all.Empty() && adjacent[i].Start >= all.Base())) {
 			all.Start, all.Tail = adjacent[i].Start, append(from(i), all.Tail...)
 		}
 	}
@@ -86,6 +91,17 @@ func (m *Manifest) Undeleted(ctx context.Context, store objstore.Store) (_ *Mani
 		lost += max(0, min(d.End, all.Start)-d.Start)
 	}
 	return &all, lost, nil
+}
+
+// lastEnd returns the highest end of a segment that is not above an offset. That is lower than the offset if a segment is lost, or
+// if a topic was tiered again from an offset inside one.
+func lastEnd(found []Found, offset int64) (end int64) {
+	for _, s := range found {
+		if s.End <= offset {
+			end = max(end, s.End)
+		}
+	}
+	return end
 }
 
 // adjacentRuns divides deletions where offsets are missing between them.

@@ -59,7 +59,7 @@ func Lost(err error) bool { return errors.Is(err, objstore.ErrNotFound) || error
 // Latest returns the segment that the last leader has uploaded last. found must not be empty.
 func Latest(found []Found) Found {
 	return slices.MaxFunc(found, func(a, b Found) int {
-		return cmp.Or(cmp.Compare(a.LeaderEpoch, b.LeaderEpoch), cmp.Compare(a.End, b.End))
+		return cmp.Or(cmp.Compare(a.LeaderEpoch, b.LeaderEpoch), cmp.Compare(a.End, b.End), cmp.Compare(a.Uploaded, b.Uploaded))
 	})
 }
 

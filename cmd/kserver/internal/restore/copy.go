@@ -202,6 +202,7 @@ func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, re
 		})...)
 	}
 	r.warnOfMissed(t, report)
+	r.warnOfEarlier(ctx, t, report)
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):
 		return fmt.Errorf("%w, which works only for a deleted topic and without --as", err)
@@ -233,6 +234,24 @@ func (r *Restorer) warnOfMissed(t *Topic, report *Report) {
 		default:
 			report.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point: a copy without --at may have them",
 				i, s.End, s.End+s.Missed-1)
+		}
+	}
+}
+
+// warnOfEarlier names the newest point that begins before the copy. There is one only if a manifest has not noted a deletion: an
+// earlier release has written it, or it was lost.
+func (r *Restorer) warnOfEarlier(ctx context.Context, t *Topic, report *Report) {
+	points, err := backup.LoadPoints(ctx, r.Store)
+	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
+		report.warnf("older recovery points may have more records: %v", err)
+	}
+	for _, point := range slices.Backward(points.History) {
+		for i, s := range t.Stored {
+			m := point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)})
+			if s != nil && m.Snapshot == 0 && m.Start < min(m.End, s.Start) {
+				report.warnf("an older recovery point has deleted records that this copy lacks: --at %s", operations.PointTime(point.Taken))
+				return
+			}
 		}
 	}
 }
@@ -286,7 +305,8 @@ func (r *Restorer) writeCopy(ctx context.Context, c *backup.Copy, report *Report
 		}
 		written, err := backup.Verify(ctx, r.Store, p, nil, backup.Listed)
 		if source := planned[p.Index]; written != nil && source != nil {
-			written.Newer, written.Dropped, written.Gaps = source.Newer, source.Dropped, source.Gaps
+			lostMeanwhile := max(0, written.Start-source.Start)
+			written.Newer, written.Dropped, written.Gaps = source.Newer, source.Dropped, source.Gaps+lostMeanwhile
 		}
 		return written, err
 	})

@@ -162,7 +162,11 @@ func describe(m *backup.Metadata) *Report {
 	report := &Report{Metadata: m.Written, ACLs: m.Image.ACLs().Len(), Topics: []*Topic{}}
 	for t := range m.Image.Topics() {
 		if !t.Internal {
-			report.Topics = append(report.Topics, &Topic{Topic: backup.TopicOf(t)})
+			described := &Topic{Topic: backup.TopicOf(t)}
+			for m.Image.Rewind(metadata.PartitionID{TopicID: t.ID, Index: described.Partitions + described.leftOut}).LeaderEpoch > 0 {
+				described.leftOut++
+			}
+			report.Topics = append(report.Topics, described)
 		}
 	}
 	sameUser := func(a, b *metadata.ScramCredential) bool { return a.User == b.User }

@@ -108,6 +108,8 @@ type Topic struct {
 	point *backup.Point // to which the topic returns; nil for its newest records
 	// added counts the last partitions, which were added after that point and are not restored. Their records count as newer.
 	added int32
+	// leftOut counts the partitions after all others that an earlier restore has left out.
+	leftOut int32
 }
 
 // Newer counts the records and transaction markers that the bucket has after the recovery point.

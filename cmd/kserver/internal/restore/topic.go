@@ -184,6 +184,9 @@ func (t *Topic) request() *operations.RestoredTopic {
 		}
 	}
 	want.Ends = want.Ends[:len(want.Ends)-int(t.added)]
+	if t.point != nil { // with these marks, such partitions begin empty if they are added again
+		want.Marks = append(want.Marks, make([]operations.Mark, t.leftOut)...)
+	}
 	want.LeaderEpoch += backup.EpochMargin
 	return &want
 }
