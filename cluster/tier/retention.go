@@ -12,6 +12,9 @@ import (
 // expire drops the oldest remote segments that retention.ms, retention.bytes or DeleteRecords have
 // passed from the manifest: at most one page of them. It deletes those whose time in the store is over.
 func (l *leader) expire() (time.Duration, error) {
+	if s := l.unsettled(); s != nil && s != l.uploads.share {
+		l.uploads.share, l.uploads.shareStart = s, l.written.Start
+	}
 	if !l.written.Empty() { // the high watermark may have been too low for adoptStart
 		if err := l.raiseStart(min(l.written.Start, l.log.HighWatermark())); err != nil {
 			return never, err
@@ -168,14 +171,13 @@ func (l *leader) expired(segments []manifest.Segment) int {
 			}
 		}
 	}
-	cutWaits := l.unsettled() != nil // its point has the log from start on
 	for i, s := range segments {
 		newest := s.Uploaded
 		if s.MaxTimestamp >= 0 {
 			newest = min(newest, s.MaxTimestamp)
 		}
 		tooOld := maxMs >= 0 && now-newest > maxMs
-		pastLimit := (tooOld || excess >= s.Bytes) && s.End <= l.log.RetentionEnd() && !cutWaits
+		pastLimit := (tooOld || excess >= s.Bytes) && s.End <= l.log.RetentionEnd()
 		if s.End > highWatermark || (s.End > start && !pastLimit) {
 			return i
 		}

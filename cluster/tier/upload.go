@@ -24,6 +24,9 @@ type uploadState struct {
 	unnamed *manifest.Segment
 	from    int64 // where the upload begins
 	warned  bool  // it has logged that recovery points cut the topic's lag short
+	// shareStart is the start of the manifest before retention first ran beside share. Its point keeps the segments from there on.
+	share      *share
+	shareStart int64
 }
 
 // upload copies the next sealed segment, or the rest of it, if it is due. For a recovery point it copies up to the cut.
@@ -110,8 +113,16 @@ func (l *leader) settle(s *share) {
 		s.settle(outcome{failure: "its uploads have passed the point"})
 		return
 	}
-	last, _ := m.Last()
-	l.fulfil(s, operations.Mark{Start: max(m.Start, s.pinned.Start), End: m.End(), LastEpoch: last.LastEpoch})
+	mark := operations.Mark{Start: max(m.Start, s.pinned.Start), End: m.End()}
+	if s == l.uploads.share {
+		mark.Start = max(min(l.uploads.shareStart, m.Start), s.pinned.Start)
+	}
+	if last, ok := m.Last(); ok {
+		mark.LastEpoch = last.LastEpoch
+	} else if mark.Start < mark.End {
+		mark.LastEpoch = s.target.LastEpoch
+	}
+	l.fulfil(s, mark)
 }
 
 // uploadSealed uploads a segment from offset from on when the quota allows it, and adds it to the manifest.
