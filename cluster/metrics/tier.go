@@ -45,8 +45,8 @@ func (c *catalogue) uploads(src *Sources) func(*sink, *Tiering) {
 	limit := c.gauge("tier_upload_max_delay_seconds", "remote.log.upload.max.delay.ms: the upload lag of an idle partition reaches this value. Absent if there is no limit.")
 	remoteBytes := c.gauge("tier_remote_bytes", "Size of the remote records of the partitions that this broker leads. Kafka: RemoteLogSizeBytes.")
 	remoteSegments := c.gauge("tier_remote_segments", "Remote segments of the partitions that this broker leads. Kafka: RemoteLogMetadataCount.")
-	history := c.gauge("tier_history_bytes", "Size of the deleted and replaced records that the bucket keeps of the partitions that this broker "+
-		"leads. A new leader counts them within a few minutes.")
+	history := c.gauge("tier_history_bytes", "Size of the deleted and replaced records that the bucket keeps of the partitions that "+
+		"this broker leads. A new leader counts them within a few minutes.")
 	segments := c.counter("tier_uploaded_segments_total", "Segments uploaded. Kafka: RemoteCopyRequestsPerSec.")
 	bytes := c.counter("tier_uploaded_bytes_total", "Bytes of records uploaded. Kafka: RemoteCopyBytesPerSec.")
 	expired := c.counter("tier_deleted_segments_total", "Remote segments deleted by retention or DeleteRecords. Kafka: RemoteDeleteRequestsPerSec.")
@@ -130,7 +130,11 @@ func (c *catalogue) backups() func(*sink, *Tiering) {
 func (c *catalogue) bucket() func(*sink, *Tiering) {
 	writable := c.gauge("tier_store_writable", "1 while this broker may write to the object store: the store responds, honours conditional writes and belongs to this cluster. Otherwise 0.")
 	requests := c.counter("tier_store_requests_total", "Calls to the object store.")
-	failures := c.counter("tier_store_errors_total", "Failed calls to the object store, by cause: denied (wrong credentials or permissions), no_bucket, conditions_ignored (the store ignores conditional writes), other_owner (another cluster uses the prefix), wrong_store (the store is not the one that the cluster has used), other_copy (a copy of the cluster has written to it), full (no space, or a quota), timeout, unavailable.", "cause")
+	failures := c.counter("tier_store_errors_total",
+		"Failed calls to the object store, by cause: denied (wrong credentials or permissions), no_bucket, conditions_ignored "+
+			"(the store ignores conditional writes), other_owner (another cluster uses the prefix), wrong_store (the store is not the"+
+			" one that the cluster has used), other_copy (a copy of the cluster has written to it), full (no space, or a quota), "+
+			"timeout, unavailable.", "cause")
 	return func(s *sink, t *Tiering) {
 		stats := t.Bucket.Stats()
 		s.flag(writable, t.Bucket.Writable() == nil)

@@ -26,7 +26,8 @@ type Copy struct {
 	Name   string        `json:"name"`
 	ID     metadata.UUID `json:"id"`
 	Source metadata.UUID `json:"source"`
-	// Point has only the marks of Source, whose leaders keep those records, and the deleted ones. It is nil for a copy of the newest records.
+	// Point has only the marks of Source, whose leaders keep those records, and the deleted ones. It is nil for a copy of
+	// the newest records.
 	Point *Point `json:"point,omitempty"`
 	// Until is when the brokers give the copy up.
 	Until time.Time `json:"until"`

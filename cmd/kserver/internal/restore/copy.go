@@ -22,7 +22,8 @@ import (
 )
 
 // RestoreTopicAs restores a topic under another name, with the deleted records that the bucket still has. The copy ends at the
-// recovery point if the topic is live or r.At is set, and otherwise with the newest records. It continues the copy of an earlier call. The report may be set in spite of an error.
+// recovery point if the topic is live or r.At is set, and otherwise with the newest records. It continues the copy of an earlier
+// call. The report may be set in spite of an error.
 func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*Report, error) {
 	existing, m, err := r.inspectOwner(ctx)
 	if err != nil {
