@@ -10,7 +10,6 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"kserver/client/cli"
-	"kserver/cluster/tier/backup"
 	"kserver/cmd/kserver/internal/restore"
 )
 
@@ -109,7 +108,7 @@ func printCopied(out *strings.Builder, t *restore.Topic, end string, dryRun bool
 		return
 	}
 	outcome := "Restored"
-	if slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.Gaps > 0 }) {
+	if t.HasGaps() {
 		outcome = "Restored with gaps"
 	}
 	fmt.Fprintf(out, "\n%s. %s has the records of %s up to %s.\n", outcome, t.Name, t.CopyOf, end)

@@ -12,6 +12,7 @@ package restore
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -130,6 +131,11 @@ func (t *Topic) Dropped() (n int64) {
 		}
 	}
 	return n
+}
+
+// HasGaps reports whether a copy lacks deleted offsets before its end.
+func (t *Topic) HasGaps() bool {
+	return slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.Gaps > 0 })
 }
 
 // Start returns the first offset of a partition after a restore.
