@@ -49,7 +49,8 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		return err
 	}
 	n.links = link.NewManager(link.Config{
-		NodeID: n.cfg.Broker.NodeID, Control: n.control, Replicas: n.replicas, Groups: n.groups, Peers: n.peers, Connect: n.env.Sources,
+		NodeID: n.cfg.Broker.NodeID, Control: n.control, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns,
+		Peers: n.peers, Connect: n.env.Sources,
 		Clock: n.env.Clock, Majority: &n.majority, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
 	if err := n.control.DropOutdatedMetadata(); err != nil {

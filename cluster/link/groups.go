@@ -206,20 +206,7 @@ func (s *snapshot) note(name string, result group.Copied) {
 	}
 }
 
-// storeOffsets is a broker's part of copyOffsets. It waits a moment for coordinators that are loading, as those of a new topic are.
-func (m *Manager) storeOffsets(t *serial.Task, copies []*group.Copy) (results []group.Copied) {
-	byCopy, deadline := map[*group.Copy]group.Copied{}, m.now().Add(reportTimeout)
-	_ = serial.Each(t, groupsAtOnce, copies, func(t *serial.Task, c *group.Copy) error {
-		for ; ; t.Sleep(tick) {
-			result := serial.Await(t, func(done func(group.Copied)) { m.cfg.Groups.CopyOffsets(c, done) })
-			loading := result.Code == protocol.CoordinatorLoadInProgress || result.Code == protocol.NotCoordinator
-			if byCopy[c] = result; !loading || m.now().After(deadline) {
-				return nil
-			}
-		}
-	})
-	for _, c := range copies {
-		results = append(results, byCopy[c])
-	}
-	return results
+// storeOffsets is a broker's part of copyOffsets.
+func (m *Manager) storeOffsets(t *serial.Task, copies []*group.Copy) []group.Copied {
+	return askCoordinators(t, m, copies, m.cfg.Groups.CopyOffsets, func(c group.Copied) protocol.ErrorCode { return c.Code })
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
@@ -28,10 +29,11 @@ type Control interface {
 
 // Config configures a Manager. All fields are required.
 type Config struct {
-	NodeID   int32
-	Control  Control
-	Replicas *replica.Manager
-	Groups   *group.Coordinator
+	NodeID       int32
+	Control      Control
+	Replicas     *replica.Manager
+	Groups       *group.Coordinator
+	Transactions *txn.Coordinator
 	// Peers reaches the other brokers, and Connect a source.
 	Peers   peer.Client
 	Connect Connector

@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -30,8 +32,9 @@ type NodeRequest struct {
 	// Report names the link whose progress is wanted.
 	Report string `json:"report,omitempty"`
 	// Probe is a link whose source the broker must be able to reach.
-	Probe   *metadata.Link `json:"probe,omitempty"`
-	Offsets []*group.Copy  `json:"offsets,omitzero"`
+	Probe   *metadata.Link      `json:"probe,omitempty"`
+	Offsets []*group.Copy       `json:"offsets,omitzero"`
+	Commits []txn.ForeignCommit `json:"commits,omitzero"`
 	// Copies asks for the groups that have copied offsets in these sorted topics.
 	Copies []string `json:"copies,omitzero"`
 	// Absences names copies that the source lacks.
@@ -44,9 +47,10 @@ type NodeRequest struct {
 type NodeResponse struct {
 	Progress []progress `json:"progress,omitzero"`
 	// Sync is set by the coordinator.
-	Sync    *syncReport     `json:"sync,omitempty"`
-	Offsets []group.Copied  `json:"offsets,omitzero"`
-	Copies  []group.Reading `json:"copies,omitzero"`
+	Sync    *syncReport          `json:"sync,omitempty"`
+	Offsets []group.Copied       `json:"offsets,omitzero"`
+	Commits []protocol.ErrorCode `json:"commits,omitzero"`
+	Copies  []group.Reading      `json:"copies,omitzero"`
 	// Ends has operations.Unknown for a partition with an open transaction or an error.
 	Ends []int64 `json:"ends,omitzero"`
 }
@@ -68,7 +72,7 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 		return &NodeResponse{Copies: groups}, err
 	}
 	m.storeAbsences(t, req.Absences)
-	resp := &NodeResponse{Offsets: m.storeOffsets(t, req.Offsets), Ends: m.localEnds(t, req.Ends)}
+	resp := &NodeResponse{Offsets: m.storeOffsets(t, req.Offsets), Commits: m.storeCommits(t, req.Commits), Ends: m.localEnds(t, req.Ends)}
 	if l := m.find(req.Report); l != nil {
 		nowMs := m.nowMs()
 		for _, p := range l.led {
@@ -80,6 +84,26 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 		}
 	}
 	return resp, nil
+}
+
+// askCoordinators passes requests to this broker's coordinators, and returns the results in order. It waits a moment for
+// coordinators that are not ready, as those of a new topic are.
+func askCoordinators[Q, R any](t *serial.Task, m *Manager, requests []Q, ask func(Q, func(R)), codeOf func(R) protocol.ErrorCode) []R {
+	notReady := []protocol.ErrorCode{protocol.CoordinatorLoadInProgress, protocol.NotCoordinator, protocol.ConcurrentTransactions}
+	results, deadline := make([]R, len(requests)), m.now().Add(reportTimeout)
+	indexes := make([]int, len(requests))
+	for i := range indexes {
+		indexes[i] = i
+	}
+	_ = serial.Each(t, groupsAtOnce, indexes, func(t *serial.Task, i int) error {
+		for ; ; t.Sleep(tick) {
+			results[i] = serial.Await(t, func(done func(R)) { ask(requests[i], done) })
+			if !slices.Contains(notReady, codeOf(results[i])) || m.now().After(deadline) {
+				return nil
+			}
+		}
+	})
+	return results
 }
 
 // askBroker sends a request to a broker of this cluster, which may be this one.
@@ -98,7 +122,7 @@ func (m *Manager) askBroker(t *serial.Task, id int32, req *NodeRequest) (*NodeRe
 	resp, err := call[NodeResponse](t, req, func(req kmsg.Request, done func(kmsg.Response, error)) {
 		m.cfg.Peers.Send(node, class, req, timeout, done)
 	})
-	if err == nil && (len(resp.Offsets) != len(req.Offsets) || len(resp.Ends) != len(req.Ends)) {
+	if err == nil && (len(resp.Offsets) != len(req.Offsets) || len(resp.Commits) != len(req.Commits) || len(resp.Ends) != len(req.Ends)) {
 		err = fmt.Errorf("the response of broker %d is incomplete", id)
 	}
 	return resp, err

@@ -50,6 +50,9 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 		result.Obstacles, result.NotCopied = listOf(p.faults, p.conflicts), concat(listOf(p.notices), p.unselected)
 	} else {
 		result.NotCopied = l.status(l.gather(t), false).NotCopied
+		if len(mirrors) > 0 {
+			result.NotCopied = concat(listOf([]operations.Reason{commitsNotCarried("a failover copies none")}), result.NotCopied)
+		}
 	}
 	switch {
 	case result.Obstacles.Total > 0:
@@ -97,7 +100,8 @@ func (p *promotion) object(topic, group, format string, args ...any) {
 }
 
 // prove reads the source twice. If nothing has changed and the mirrors have it all, it copies the group offsets for the
-// last time. Otherwise it notes the faults. It returns the mirrors that it has checked, and the waived ones.
+// last time, and the completed commits. Otherwise it notes the faults.
+// It returns the mirrors that it has checked, and the waived ones.
 func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	if p.l.State != operations.LinkActive {
 		return nil, stopf("the link is paused: resume it first")
@@ -110,6 +114,7 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 		return nil, err
 	}
 	t.Sleep(quietPeriod)
+	commits, notCarried := p.l.source.commits(t) // before the ends, which then cover their records
 	after, err := p.observe(t)
 	if err != nil {
 		return nil, err
@@ -132,6 +137,12 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	}
 	p.checkGroups(t, before, after)
 	err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly || len(p.faults) > 0)
+	if err == nil && len(p.faults) == 0 {
+		notCarried = cmp.Or(p.carryCommits(t, commits, after), notCarried)
+	}
+	if notCarried != nil {
+		p.notices = append(p.notices, commitsNotCarried(sentence(notCarried)))
+	}
 	p.omissions = merge(p.l.missingRecords(v), merge(p.omissions, after.omissions))
 	return append(mirrors, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return !p.waives(m.Name) })...), err
 }

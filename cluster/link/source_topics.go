@@ -227,17 +227,27 @@ func offsetsRequest(routes []route, timestamp int64) *kmsg.ListOffsetsRequest {
 
 // ends returns the high watermarks of all partitions of the mirrors at the source.
 func (s *source) ends(t *serial.Task, mirrors []*mirror) (offsets, error) {
+	routes, unrouted, err := s.routes(t, mirrors)
+	if err != nil {
+		return offsets{}, err
+	}
+	ends := s.listOffsets(t, "offsets", routes, protocol.LatestTimestamp)
+	maps.Copy(ends.errs, unrouted)
+	return ends, nil
+}
+
+// routes finds the leaders of all partitions of the mirrors at the source. unrouted says why the others have none.
+func (s *source) routes(t *serial.Task, mirrors []*mirror) (routes []route, unrouted map[operations.Partition]error, _ error) {
 	names := []string{}
 	for _, m := range mirrors {
 		names = append(names, m.Name)
 	}
 	c, err := s.catalog(t, names, false)
 	if err != nil {
-		return offsets{}, err
+		return nil, nil, err
 	}
 	s.compareLeaders(t, c, names)
-	var routes []route
-	unrouted := map[operations.Partition]error{}
+	unrouted = map[operations.Partition]error{}
 	for _, m := range mirrors {
 		for i := range max(len(m.Partitions), len(cmp.Or(c.topics[m.Name], &sourceTopic{}).leaders)) {
 			if r, err := c.route(m.partition(i), m.SourceID); err != nil {
@@ -247,7 +257,5 @@ func (s *source) ends(t *serial.Task, mirrors []*mirror) (offsets, error) {
 			}
 		}
 	}
-	ends := s.listOffsets(t, "offsets", routes, protocol.LatestTimestamp)
-	maps.Copy(ends.errs, unrouted)
-	return ends, nil
+	return routes, unrouted, nil
 }

@@ -41,6 +41,7 @@
 //   - transaction.go: the state of a transactional id
 //   - init_producer_id.go, add_partitions.go, end_txn.go: the logic of each request, without log or
 //     clock
+//   - foreign.go: commits that a cluster link has carried over
 //   - records.go: the records of __transaction_state
 //   - shard.go: the transactional ids of one partition
 //   - markers.go: markers and their retries; expiry.go: timeouts and idle ids

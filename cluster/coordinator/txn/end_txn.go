@@ -7,6 +7,9 @@ import (
 
 // endTxn applies EndTxn. version is the client's transaction version, which is 2 for EndTxn v5 and later.
 func endTxn(t *transaction, p producer, commit bool, version int16, freshID int64, nowMs int64) decision {
+	if t.isForeign(p) {
+		return t.foreign.endAgain(p, commit, version)
+	}
 	if version >= versionBumps {
 		return endTxnBumping(t, p, commit, version, freshID, nowMs)
 	}

@@ -21,6 +21,9 @@ func (c *Coordinator) Dump(partition int32, inMemory bool) string {
 			if e.nextProducerID != noProducerID {
 				fmt.Fprintf(&b, " next=%d", e.nextProducerID)
 			}
+			if e.foreign != nil {
+				fmt.Fprintf(&b, " foreign=%v", *e.foreign)
+			}
 			if len(e.partitions) > 0 {
 				fmt.Fprintf(&b, " partitions=%v", e.partitions)
 			}

@@ -33,10 +33,10 @@ func initProducerID(t *transaction, known *producer, timeoutMs int32, freshID in
 		if freshID == noProducerID {
 			return anotherID
 		}
-		return initialized(&transaction{
-			producerID: freshID, previousProducerID: noProducerID, nextProducerID: noProducerID, lastEpoch: noEpoch,
-			timeoutMs: timeoutMs, startMs: noTime, updateMs: nowMs,
-		})
+		return initialized(newTransaction(freshID, timeoutMs, nowMs))
+	}
+	if known != nil && t.isForeign(*known) && t.owner == 0 {
+		known = nil // the producer has moved here, and no other has taken its place
 	}
 	if known != nil && !t.isCurrentProducer(*known) {
 		return refused(protocol.ProducerFenced)

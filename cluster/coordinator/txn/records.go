@@ -25,6 +25,7 @@ const (
 const (
 	lastEpochTag = 7000 // transaction.lastEpoch, an int16
 	ownerTag     = 7001 // transaction.owner, a uint32
+	foreignTag   = 7002 // transaction.foreign: the producer id, the epoch and a byte for mayBump
 )
 
 // endingBytes is the maximum growth, in bytes, from a transaction's last Ongoing record to the record
@@ -70,6 +71,9 @@ func record(id string, t *transaction, featureLevel int16) coordinator.Record {
 		}
 		if t.owner != 0 {
 			value.UnknownTags.Set(ownerTag, binary.BigEndian.AppendUint32(nil, t.owner))
+		}
+		if t.foreign != nil {
+			value.UnknownTags.Set(foreignTag, t.foreign.encode())
 		}
 	}
 	r := tombstone(id)
@@ -133,6 +137,8 @@ func readValue(b []byte) (*transaction, error) {
 			t.lastEpoch = int16(binary.BigEndian.Uint16(b))
 		case tag == ownerTag && len(b) == 4:
 			t.owner = binary.BigEndian.Uint32(b)
+		case tag == foreignTag && len(b) == foreignBytes:
+			t.foreign = decodeForeign(b)
 		}
 	})
 	return t, nil

@@ -77,13 +77,23 @@ type transaction struct {
 	version   int16
 	state     State
 	timeoutMs int32
-	// owner is a hash of the user that last sent InitProducerId, or 0 if that is not known. It only
-	// decides which ids expire early.
+	// owner is a hash of the user that last sent InitProducerId, or 0 if none has or that is not known.
+	// It decides which ids expire early.
 	owner uint32
+	// foreign is the id's last commit on the cluster from which it has moved here, or nil.
+	foreign *foreignCommit
 	// partitions lists the partitions of the transaction, sorted.
 	partitions []engine.TopicPartition
 	startMs    int64 // start time of the transaction, -1 in Empty
 	updateMs   int64 // time of the last transition
+}
+
+// newTransaction returns the first state of a transactional id.
+func newTransaction(producerID int64, timeoutMs int32, nowMs int64) *transaction {
+	return &transaction{
+		producerID: producerID, previousProducerID: noProducerID, nextProducerID: noProducerID, lastEpoch: noEpoch,
+		timeoutMs: timeoutMs, startMs: noTime, updateMs: nowMs,
+	}
 }
 
 // to returns a copy of t in another state.
