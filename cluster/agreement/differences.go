@@ -27,6 +27,13 @@ func Fits(image *metadata.MetadataImage, b *metadata.Broker) bool {
 // Differences lists the values that differ from the most common one, by broker and key.
 func Differences(image *metadata.MetadataImage) []operations.Difference {
 	found := differences(image)
+	for i, d := range found {
+		for _, o := range slices.Concat(Overrules(image, d.OtherNode), Overrules(image, d.Node)) {
+			if o.Key == d.Key && !d.HeldBack {
+				found[i].Overruled = &o
+			}
+		}
+	}
 	// A broker that is down may stay so, and its retention would fill the others' disks.
 	keeps := func(b *metadata.Broker) bool { return b.Fenced && LostWithout(image, b.ID) != "" }
 	if len(found) > 0 && slices.ContainsFunc(image.Brokers(), keeps) {

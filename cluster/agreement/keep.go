@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/retention"
+	"kserver/protocol/operations"
 )
 
 // Minimum is what a broker must keep, whatever its own settings say. It is immutable. A nil Minimum demands nothing.
@@ -63,23 +64,61 @@ func keptByHalf(brokers []broker, overrides map[string]string) retention.Limits 
 
 // LostWithout names the records that only stay because a broker is registered, or returns "".
 func LostWithout(image *metadata.MetadataImage, id int32) string {
-	before := established(image, nil)
-	after := slices.DeleteFunc(slices.Clone(before), func(b broker) bool { return b.id == id })
-	if len(after) == 0 { // those that are held back would be released
-		for _, b := range image.Brokers() {
-			if image.HeldBack(b.ID) {
-				after = append(after, resolve(image, b, nil))
-			}
-		}
-	}
-	if len(after) == 0 || len(differences(image)) == 0 {
+	if len(differences(image)) == 0 {
 		return ""
 	}
+	leaves := func(b broker) bool { return b.id == id }
+	remaining := slices.DeleteFunc(established(image, nil), leaves)
+	released := len(remaining) == 0 // those that are held back take its place
+	for _, b := range image.Brokers() {
+		if released && image.HeldBack(b.ID) {
+			remaining = append(remaining, resolve(image, b, nil))
+		}
+	}
 	lost := retention.All
-	for t := range image.Topics() {
-		lost = retention.Min(lost, retention.Lowered(keptByHalf(before, t.Configs), keptByHalf(after, t.Configs)))
+	for i, b := range remaining {
+		orders := dynamic(image, b.id)
+		same := func(other broker) bool {
+			return maps.Equal(other.values, b.values) && maps.Equal(dynamic(image, other.id), orders)
+		}
+		if slices.ContainsFunc(remaining[:i], same) {
+			continue
+		}
+		before := established(image, orders)
+		after := slices.DeleteFunc(slices.Clone(before), leaves)
+		if released {
+			after = remaining
+		}
+		for t := range image.Topics() {
+			lost = retention.Min(lost, retention.Lowered(b.keeps(before, t.Configs), b.keeps(after, t.Configs)))
+		}
 	}
 	return lost.Removes()
+}
+
+// keeps returns what b keeps of a topic with these overrides, among the brokers that count.
+func (b broker) keeps(brokers []broker, overrides map[string]string) retention.Limits {
+	return retention.Max(keptByHalf([]broker{b}, overrides), keptByHalf(brokers, overrides))
+}
+
+// Overrules lists the values of a broker that do not apply, because at least half of the brokers keep more.
+func Overrules(image *metadata.MetadataImage, id int32) (found []operations.Overruled) {
+	registration, registered := image.Broker(id)
+	if !registered || !registration.DeclaresDefaults() {
+		return nil
+	}
+	own, brokers := resolve(image, registration, nil), established(image, dynamic(image, id))
+	for _, key := range retention.Numbers {
+		var limits []int64
+		for _, b := range brokers {
+			limits = append(limits, retention.Limit(b.values[key]))
+		}
+		if least := median(limits); least > retention.Limit(own.values[key]) {
+			applies := strconv.FormatInt(raiseLimit(0, least), 10)
+			found = append(found, operations.Overruled{Node: id, Key: configs.BrokerKey(key), Value: own.values[key], Applies: applies})
+		}
+	}
+	return found
 }
 
 // raiseLimit returns the higher of two limits. As in own, -1 is no limit.

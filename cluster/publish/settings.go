@@ -31,7 +31,13 @@ func (p *Publisher) applyMinimum(d *metadata.Delta, image *metadata.MetadataImag
 		return false
 	}
 	next := agreement.MinimumOf(image, p.cfg.NodeID)
-	return !reflect.DeepEqual(p.cfg.Minimum.Swap(next), next)
+	changed := !reflect.DeepEqual(p.cfg.Minimum.Swap(next), next)
+	if changed {
+		for _, o := range agreement.Overrules(image, p.cfg.NodeID) {
+			p.cfg.Logger.Warn("this broker keeps more than its settings say", "key", o.Key, "value", o.Value, "reason", o.String())
+		}
+	}
+	return changed
 }
 
 // applyLevel notes the level of kserver.version, on which header-only validation and schema validation depend,

@@ -354,6 +354,40 @@ func TestNewBrokersDoNotOutvoteTheFirst(t *testing.T) {
 	})
 }
 
+func TestOverruledRetentionIsNamed(t *testing.T) {
+	t.Parallel()
+	runExpiring(t, 0, plainShape(3), func(e *expiring) {
+		e.restart(e.machine(1), shortRetention)
+		e.expectHealth(true, "broker 1 applies log.retention.ms=90000, because at least half of the brokers keep that much. "+
+			"To lower it there alone, run kserver config set broker 1 log.retention.ms=1000")
+		e.call(1, clientPort, alterBroker("1", shortRetention.key, shortRetention.value))
+		e.expect("an order is overruled", func() string {
+			if said := fmt.Sprint(e.status().Health.Warnings); strings.Contains(said, " applies ") {
+				return said
+			}
+			return ""
+		})
+	})
+}
+
+// TestDeadBrokerWithItsOwnRetentionCanBeRemoved follows the advice of the refusal.
+func TestDeadBrokerWithItsOwnRetentionCanBeRemoved(t *testing.T) {
+	t.Parallel()
+	s := plainShape(2)
+	s.Roles, s.Replicas, s.MinISR = layout(0, 1, 1), 2, 1
+	runExpiring(t, 0, s, func(e *expiring) {
+		e.call(2, clientPort, alterBroker("2", longRetention.key, longRetention.value))
+		e.machine(2).die(false)
+		e.run(30*time.Second, nil)
+		remove := &kmsg.UnregisterBrokerRequest{BrokerID: 2}
+		e.expectRefusal("on each of them, with kserver config set broker ID", remove)
+		e.call(1, clientPort, alterBroker("1", longRetention.key, fmt.Sprint(keptFor.Milliseconds())))
+		if resp := e.call(1, clientPort, remove).(*kmsg.UnregisterBrokerResponse); resp.ErrorCode != 0 {
+			e.failf("still refused: %s", *resp.ErrorMessage)
+		}
+	})
+}
+
 func TestRetentionCanBeLowered(t *testing.T) {
 	for name, lower := range map[string]func(e *expiring){
 		"by a rolling restart": func(e *expiring) {

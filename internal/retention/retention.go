@@ -22,6 +22,9 @@ const (
 // Keys lists these settings.
 var Keys = []string{Policy, Ms, Bytes, CompactionLagMs, TombstoneMs, Tiered}
 
+// Numbers lists those of them whose value is a Limit.
+var Numbers = []string{Ms, Bytes, CompactionLagMs, TombstoneMs}
+
 // Unlimited is the limit that removes nothing.
 const Unlimited = math.MaxInt64
 
@@ -42,15 +45,16 @@ func Of(values map[string]string) Limits {
 	l := All
 	l.Tiered = strings.EqualFold(strings.TrimSpace(values[Tiered]), "true")
 	if strings.Contains(values[Policy], "delete") {
-		l.Ms, l.Bytes = limit(values[Ms]), limit(values[Bytes])
+		l.Ms, l.Bytes = Limit(values[Ms]), Limit(values[Bytes])
 	}
 	if strings.Contains(values[Policy], "compact") && !l.Tiered {
-		l.CompactionLagMs, l.TombstoneMs = limit(values[CompactionLagMs]), limit(values[TombstoneMs])
+		l.CompactionLagMs, l.TombstoneMs = Limit(values[CompactionLagMs]), Limit(values[TombstoneMs])
 	}
 	return l
 }
 
-func limit(value string) int64 {
+// Limit returns the limit that the value of a numeric setting stands for.
+func Limit(value string) int64 {
 	if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); err == nil && n >= 0 {
 		return n
 	}
@@ -61,8 +65,8 @@ func limit(value string) int64 {
 func Union(own, other map[string]string) map[string]string {
 	both := slices.DeleteFunc(strings.Split(own[Policy], ","), func(p string) bool { return !strings.Contains(other[Policy], p) })
 	changes := map[string]string{Policy: strings.Join(both, ",")}
-	for _, key := range []string{Ms, Bytes, CompactionLagMs, TombstoneMs} {
-		if value, set := other[key]; set && limit(value) > limit(own[key]) {
+	for _, key := range Numbers {
+		if value, set := other[key]; set && Limit(value) > Limit(own[key]) {
 			changes[key] = value
 		}
 	}
@@ -80,6 +84,14 @@ func Lowered(before, after Limits) Limits {
 	return Limits{
 		lowered(before.Ms, after.Ms), lowered(before.Bytes, after.Bytes), lowered(before.CompactionLagMs, after.CompactionLagMs),
 		lowered(before.TombstoneMs, after.TombstoneMs), after.Tiered || !before.Tiered,
+	}
+}
+
+// Max returns the limits that keep whatever a or b keeps.
+func Max(a, b Limits) Limits {
+	return Limits{
+		max(a.Ms, b.Ms), max(a.Bytes, b.Bytes), max(a.CompactionLagMs, b.CompactionLagMs),
+		max(a.TombstoneMs, b.TombstoneMs), a.Tiered || b.Tiered,
 	}
 }
 

@@ -23,6 +23,22 @@ type Difference struct {
 	// that the cluster uses, and a retention that a stopped broker decides. Other settings may be in a rolling change, which must
 	// be able to continue.
 	Serious bool `json:"serious"`
+	// Overruled is set if the value of one of the two nodes does not apply.
+	Overruled *Overruled `json:"overruled,omitempty"`
+}
+
+// Overruled is a broker's limit of retention that does not apply, because at least half of the brokers keep more.
+type Overruled struct {
+	Node    int32  `json:"node"`
+	Key     string `json:"key"`
+	Value   string `json:"value"`
+	Applies string `json:"applies"`
+}
+
+// String says which value applies, and how to change that.
+func (o Overruled) String() string {
+	return fmt.Sprintf("broker %d applies %s, because at least half of the brokers keep that much. "+
+		"To lower it there alone, run kserver config set broker %d %s=%s", o.Node, setting(o.Key, o.Applies), o.Node, o.Key, o.Value)
 }
 
 // String describes the difference in a sentence.
@@ -30,20 +46,23 @@ func (d Difference) String() string {
 	if d.Key == ClockKey {
 		return fmt.Sprintf("the clock of node %d shows %s, but that of node %d shows %s", d.Node, d.Value, d.OtherNode, d.OtherValue)
 	}
-	text := fmt.Sprintf("broker %d has %s, but broker %d has %s", d.Node, d.setting(d.Value), d.OtherNode, d.setting(d.OtherValue))
+	text := fmt.Sprintf("broker %d has %s, but broker %d has %s", d.Node, setting(d.Key, d.Value), d.OtherNode, setting(d.Key, d.OtherValue))
+	if d.Overruled != nil {
+		text += ": " + d.Overruled.String()
+	}
 	if d.HeldBack {
 		text += ": the new broker is held back until they agree"
 	}
 	return text
 }
 
-func (d Difference) setting(value string) string {
+func setting(key, value string) string {
 	const hourMs = 3_600_000
 	switch ms, _ := strconv.ParseInt(value, 10, 64); {
 	case value == "":
-		return "no " + d.Key
-	case strings.HasSuffix(d.Key, ".ms") && ms > hourMs && ms%hourMs == 0: // most files have log.retention.hours
-		return fmt.Sprintf("%s=%s (%d hours)", d.Key, value, ms/hourMs)
+		return "no " + key
+	case strings.HasSuffix(key, ".ms") && ms > hourMs && ms%hourMs == 0: // most files have log.retention.hours
+		return fmt.Sprintf("%s=%s (%d hours)", key, value, ms/hourMs)
 	}
-	return d.Key + "=" + value
+	return key + "=" + value
 }

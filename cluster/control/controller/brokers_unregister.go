@@ -34,7 +34,8 @@ func (c *Controller) UnregisterBroker(timeout time.Duration, id int32, done func
 		}
 		if lost := agreement.LostWithout(image, id); lost != "" {
 			refused = protocol.Errorf(protocol.PolicyViolation, "Without broker %d, the settings of the other brokers would delete %s. "+
-				"First set the values that you want with kserver config set broker default; kserver cluster health names the keys.", id, lost)
+				"First set the values that you want on each of them, with kserver config set broker ID; kserver cluster health names the keys. "+
+				"A value for broker default is enough unless broker %d has a dynamic setting of its own.", id, lost, id)
 			return nil
 		}
 		return append(slices.Concat(forget, forgetDeclined(image, id)), &metadata.UnregisterBrokerRecord{ID: id, Epoch: b.Epoch})
