@@ -42,7 +42,8 @@ func (c *Config) engineConfig(warm *pagecache.Warmer) engine.Config {
 	return engine.Config{
 		Dirs: s.Dirs, MetadataDir: s.MetadataDir, FS: c.FS, Logger: c.Logger, NodeID: b.NodeID, ClusterID: b.ClusterID,
 		RecoveryThreads: s.RecoveryThreads, CheckpointInterval: s.RecoveryPointInterval,
-		RetentionCheckInterval: s.RetentionCheckInterval, ProducerIDExpiration: s.ProducerIDExpiration,
+		RetentionCheckInterval: s.RetentionCheckInterval, FirstRetentionDelay: s.FirstRetentionDelay,
+		ProducerIDExpiration:              s.ProducerIDExpiration,
 		ProducerIDExpirationCheckInterval: s.ProducerIDCheckInterval, MaxProducers: s.MaxProducers, MaxOpenFiles: s.MaxOpenFiles,
 		JournalBytes: s.JournalBytes, JournalDir: s.JournalDir,
 		DiskReserveBytes: s.ReserveBytes, InternalTopic: protocol.IsInternalTopic, Cleaner: s.Cleaner,

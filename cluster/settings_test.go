@@ -472,3 +472,18 @@ func TestControllerMechanism(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFirstRetention(t *testing.T) {
+	t.Parallel()
+	for settings, want := range map[string]time.Duration{
+		"log.retention.check.interval.ms 300000":                          30 * time.Second,
+		"log.retention.check.interval.ms 100":                             100 * time.Millisecond,
+		"log.retention.check.interval.ms 100 log.initial.task.delay.ms 0": time.Millisecond,
+		"log.initial.task.delay.ms 3600000":                               time.Hour,
+	} {
+		b, _ := startNode(t, 1, strings.Fields(settings)...)
+		if got := b.cfg.Broker.Storage.FirstRetentionDelay; got != want {
+			t.Errorf("%s: %v, want %v", settings, got, want)
+		}
+	}
+}

@@ -126,10 +126,10 @@ func TestAppendsDoNotWaitForTheSyncsOfRetention(t *testing.T) {
 	}
 }
 
-func TestOneRetentionCheckReachesAllIdleLogs(t *testing.T) {
+func TestFirstRetentionCheckReachesAllIdleLogs(t *testing.T) {
 	const n = 2*backgroundLoads + 1
 	now := newManualClock()
-	cfg, expiring := Config{FS: vfs.NewMem(), Clock: now, Stepped: true}, testLogConfig()
+	cfg, expiring := Config{FS: vfs.NewMem(), Clock: now, Stepped: true, FirstRetentionDelay: 30 * time.Second}, testLogConfig()
 	m, _ := journaledLogsOf(t, cfg, n, 1)
 	for _, l := range m.Logs() {
 		l.UpdateHighWatermark(1)
@@ -141,7 +141,7 @@ func TestOneRetentionCheckReachesAllIdleLogs(t *testing.T) {
 	for _, l := range m.Logs() {
 		l.SetConfig(expiring)
 	}
-	now.Advance(m.cfg.RetentionCheckInterval)
+	now.Advance(cfg.FirstRetentionDelay)
 	m.Step()
 	if left := slices.DeleteFunc(m.Logs(), func(l *Log) bool { return l.Size() == 0 }); len(left) > 0 {
 		t.Errorf("%d of %d logs keep expired records", len(left), n)

@@ -88,6 +88,8 @@ type Config struct {
 	// RetentionCheckInterval is how often retention runs (log.retention.check.interval.ms); default 5
 	// min.
 	RetentionCheckInterval time.Duration
+	// FirstRetentionDelay is when it runs first (log.initial.task.delay.ms); default RetentionCheckInterval.
+	FirstRetentionDelay time.Duration
 	// ProducerIDExpiration is how long an idle producer's sequence state is kept
 	// (producer.id.expiration.ms); default 24 h.
 	ProducerIDExpiration time.Duration
@@ -175,6 +177,7 @@ func (c *Config) EnsureDefaults() {
 	setDefault(&c.CheckpointInterval, time.Minute)
 	setDefault(&c.CheckpointBytes, 256<<20)
 	setDefault(&c.RetentionCheckInterval, 5*time.Minute)
+	setDefault(&c.FirstRetentionDelay, c.RetentionCheckInterval)
 	setDefault(&c.ProducerIDExpiration, 24*time.Hour)
 	setDefault(&c.ProducerIDExpirationCheckInterval, 10*time.Minute)
 	setDefault(&c.JournalBytes, 256<<20)

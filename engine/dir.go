@@ -158,7 +158,7 @@ func (d *logDir) start() {
 	d.upkeep.Every(damageCheckInterval, d.recountTruncated)
 	d.upkeep.Every(d.m.cfg.ProducerIDExpirationCheckInterval, d.expireProducers)
 	d.upkeep.Start()
-	d.deletions.After(d.m.cfg.RetentionCheckInterval, d.retainPeriodically)
+	d.deletions.After(d.m.cfg.FirstRetentionDelay, d.retainPeriodically)
 	d.deletions.Start()
 }
 

@@ -305,6 +305,21 @@ func TestFailedRestartKeepsTheLogStart(t *testing.T) {
 	must(t, errors.Join(again.Close(), m.Close()))
 }
 
+func TestFollowerKeepsTheLeadersStart(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	l := create(t, m, testTP, DefaultLogConfig())
+	appendBatch(t, l, batchSpec{records: 10})
+	settle(t, l)
+	must(t, l.Unreplicated().FollowLogStart(8))
+	m.Step()
+	again := openManager(t, Config{FS: mem.Kill(), Stepped: true})
+	if l, _ := again.Log(testTP); l.LogStartOffset() != 8 {
+		t.Errorf("the log starts at %d, want 8", l.LogStartOffset())
+	}
+	must(t, errors.Join(again.Close(), m.Close()))
+}
+
 // A topic is deleted and created again while its first directory is offline. Later that directory is back.
 func TestPartitionInTwoDirectories(t *testing.T) {
 	for _, current := range [][16]byte{testTID, {9}} {

@@ -78,8 +78,8 @@ func (l *Log) raiseStart(offset int64) error {
 }
 
 // FollowLogStart raises a follower's log start offset to the leader's, capped at the high watermark.
-// It does not wait for the disk: if a crash loses the change, the follower raises the offset again. A mirror
-// may have lost its source by then, so it stores the offset in the background. It does nothing if the log is not loaded.
+// It stores the offset in the background, because the leader or a mirror's source may not return after a crash.
+// It does nothing if the log is not loaded.
 //
 // Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
 func (w Writer) FollowLogStart(offset int64) error {
@@ -94,9 +94,8 @@ func (w Writer) FollowLogStart(offset int64) error {
 	if err != nil {
 		return err
 	}
-	if l.logStartMoved(offset); l.cfg.Load().Mirror {
-		l.dir().queueLogStarts()
-	}
+	l.logStartMoved(offset)
+	l.dir().queueLogStarts()
 	return nil
 }
 

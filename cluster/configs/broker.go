@@ -144,6 +144,7 @@ type Storage struct {
 	StallTimeout            time.Duration        // log.dir.stall.timeout.ms
 	ReserveBytes            int64                // log.dir.reserve.bytes; 0 selects the default, negative disables the reserve
 	RetentionCheckInterval  time.Duration        // log.retention.check.interval.ms
+	FirstRetentionDelay     time.Duration        // log.initial.task.delay.ms; positive
 	RecoveryPointInterval   time.Duration        // log.flush.offset.checkpoint.interval.ms
 	Cleaner                 engine.CleanerConfig // log.cleaner.*
 	ProducerIDExpiration    time.Duration        // producer.id.expiration.ms

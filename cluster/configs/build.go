@@ -159,9 +159,13 @@ func (p *parser) buildStorage(s *Storage) {
 		MaxOpenFiles:            p.integer("log.max.open.files"),
 		PaceColdReads:           p.boolean("log.cold.read.pacing.enable"),
 		RetentionCheckInterval:  p.duration("log.retention.check.interval.ms"),
+		FirstRetentionDelay:     max(p.duration("log.initial.task.delay.ms"), time.Millisecond),
 		RecoveryPointInterval:   p.duration("log.flush.offset.checkpoint.interval.ms"),
 		MaxProducers:            p.integer("producer.state.max.entries"),
 		ProducerIDCheckInterval: p.duration("producer.id.expiration.check.interval.ms"),
+	}
+	if !p.isSet("log.initial.task.delay.ms") {
+		s.FirstRetentionDelay = min(s.FirstRetentionDelay, s.RetentionCheckInterval)
 	}
 	if s.MaxOpenFiles > 0 && s.MaxOpenFiles < 16 {
 		p.fail("log.max.open.files", "must be 0 or at least 16", "")
