@@ -6,7 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// APIName returns Kafka's name of an API, such as InitProducerId, or "Unknown".
+// UnknownAPIName is the name of a key that no API has.
+const UnknownAPIName = "Unknown"
+
+// APIName returns Kafka's name of an API, such as InitProducerId, or UnknownAPIName.
 func APIName(key int16) string {
 	switch key {
 	case KeyDescribeUsage:

@@ -28,8 +28,8 @@
 // # Differences from Kafka
 //
 //   - A request with more than 2^18 array elements or more than 1000 unknown tagged fields is
-//     malformed.
-//   - A request is also malformed if its names longer than 4 KiB, counted once for each element that
+//     refused (ErrLimit).
+//   - A request is also refused if its names longer than 4 KiB, counted once for each element that
 //     they apply to, add up to more than 16 MiB.
 //   - An error message longer than MaxStringBytes is truncated. Kafka fails to send the response.
 //   - InitProducerId is decoded up to version 5, because version 6 is unstable in Kafka 4.4.

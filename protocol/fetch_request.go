@@ -69,7 +69,7 @@ type ForgottenTopic struct {
 // Decode reads the body of a request of the given version in one pass, as ProduceRequest.Decode does, and accepts the
 // same bodies as package-level Decode. Names alias the body and are valid as long as it is.
 //
-// Errors: ErrMalformed, which leaves r partly filled.
+// Errors: ErrMalformed or ErrLimit, which leave r partly filled.
 func (r *FetchRequest) Decode(version int16, body []byte) error {
 	if version < FetchMinVersion || version > FetchMaxVersion {
 		panic(fmt.Sprintf("protocol: unsupported Fetch request version %d", version))
@@ -79,7 +79,7 @@ func (r *FetchRequest) Decode(version int16, body []byte) error {
 	d.request(r)
 	r.Elements = d.elements
 	if !d.ok {
-		return fmt.Errorf("%w: invalid body for API key %d version %d", ErrMalformed, keyFetch, version)
+		return d.failure(keyFetch, version)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func FuzzFetchRequest(f *testing.F) {
 		want.SetVersion(version)
 		wantErr := Decode(&want, body)
 		err := got.Decode(version, body)
-		if (err == nil) != (wantErr == nil) || err != nil && !errors.Is(err, ErrMalformed) {
+		if (err == nil) != (wantErr == nil) || err != nil && !isRefusal(err) {
 			t.Fatalf("error %v, kmsg's %v", err, wantErr)
 		}
 		if err == nil {

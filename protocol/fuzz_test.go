@@ -36,7 +36,7 @@ func FuzzParseRequestHeader(f *testing.F) {
 			t.Errorf("first %v, then %v", err, err2)
 		}
 		if err != nil {
-			if !errors.Is(err, ErrMalformed) && !errors.Is(err, ErrUnknownAPI) {
+			if !isRefusal(err) && !errors.Is(err, ErrUnknownAPI) {
 				t.Errorf("error %v", err)
 			}
 			return
@@ -94,7 +94,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("Decode %v, DecodeAliased %v", err, err2)
 		}
 		if err != nil {
-			if !errors.Is(err, ErrMalformed) {
+			if !isRefusal(err) {
 				t.Errorf("error %v", err)
 			}
 			return
@@ -124,7 +124,7 @@ func FuzzRecordSchema(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		err := commitValue.Check(b)
 		if err != nil {
-			if !errors.Is(err, ErrMalformed) {
+			if !isRefusal(err) {
 				t.Errorf("error %v", err)
 			}
 			return

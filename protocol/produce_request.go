@@ -55,7 +55,7 @@ type ProducePartition struct {
 // count against the remaining bytes, and accepts the same bodies as package-level Decode. limit is
 // the maximum number of array elements; it is capped at MaxElements.
 //
-// Errors: ErrMalformed, or ErrElements if there are more than limit elements. Both leave r partly filled.
+// Errors: ErrMalformed, ErrLimit, or ErrElements if there are more than limit elements. All leave r partly filled.
 func (r *ProduceRequest) Decode(version int16, body []byte, limit int) error {
 	if version < ProduceMinVersion || version > ProduceMaxVersion {
 		panic(fmt.Sprintf("protocol: unsupported Produce request version %d", version))
@@ -68,7 +68,7 @@ func (r *ProduceRequest) Decode(version int16, body []byte, limit int) error {
 	case d.elements > limit && limit < MaxElements:
 		return fmt.Errorf("%w: more than %d", ErrElements, limit)
 	case !d.ok:
-		return fmt.Errorf("%w: invalid body for API key %d version %d", ErrMalformed, keyProduce, version)
+		return d.failure(keyProduce, version)
 	}
 	return nil
 }

@@ -27,6 +27,8 @@ var (
 	// ErrMalformed means that a header or body does not match the schema of its version. Kafka
 	// closes the connection.
 	ErrMalformed = errors.New("protocol: malformed request")
+	// ErrLimit means that a body is above a limit on its contents, such as MaxElements. The error names the limit.
+	ErrLimit = errors.New("protocol: request is above a limit")
 )
 
 // RequestHeader is the header that starts every request.
@@ -42,8 +44,7 @@ type RequestHeader struct {
 // body aliases frame. Header version 2, with tagged fields, is expected where
 // the version of the API is flexible; the tagged fields are skipped.
 //
-// Errors: ErrUnknownAPI, with Key, Version and CorrelationID filled in; ErrMalformed, with the
-// fields that could be read.
+// Errors: ErrUnknownAPI or ErrMalformed, with the fields that could be read.
 func ParseRequestHeader(frame []byte) (h RequestHeader, body []byte, err error) {
 	body, err = h.Parse(frame)
 	return h, body, err
@@ -64,11 +65,11 @@ func (h *RequestHeader) Parse(frame []byte) (body []byte, err error) {
 		return nil, fmt.Errorf("%w: header is too short: %d bytes", ErrMalformed, len(frame))
 	}
 	h.CorrelationID = int32(binary.BigEndian.Uint32(frame[4:]))
+	body, ok := h.parseClientID(frame[8:], previous)
 	l := layoutOf(h.Key, h.Version)
 	if l == nil {
 		return nil, fmt.Errorf("%w: key %d version %d", ErrUnknownAPI, h.Key, h.Version)
 	}
-	body, ok := h.parseClientID(frame[8:], previous)
 	if ok && l.flexible {
 		body, ok = skipTags(body)
 	}
@@ -208,7 +209,7 @@ type Checked struct {
 // Check validates a body against the layout of its version, without decoding it. This is needed
 // because kmsg bounds arrays only at one byte per element, and does not bound tagged fields at all.
 //
-// Errors: ErrMalformed, ErrUnknownAPI.
+// Errors: ErrMalformed, ErrLimit, ErrUnknownAPI.
 func Check(key, version int16, body []byte) (Checked, error) {
 	l := layoutOf(key, version)
 	if l == nil {
@@ -216,7 +217,7 @@ func Check(key, version int16, body []byte) (Checked, error) {
 	}
 	c, ok := l.check(body)
 	if !ok {
-		return Checked{}, fmt.Errorf("%w: invalid body for API key %d version %d", ErrMalformed, key, version)
+		return Checked{}, c.failure(key, version)
 	}
 	checked := Checked{Elements: c.elements, Memory: int64(c.held), hasBytes: l.hasBytes || c.unknownTags > 0}
 	if checked.hasBytes {
@@ -249,7 +250,7 @@ func (c Checked) DecodeAliased(req kmsg.Request, body []byte) error {
 
 // Decode checks a body and parses it into req, using req's version.
 //
-// Errors: ErrMalformed, ErrUnknownAPI.
+// Errors: ErrMalformed, ErrLimit, ErrUnknownAPI.
 func Decode(req kmsg.Request, body []byte) error {
 	c, err := Check(req.Key(), req.GetVersion(), body)
 	if err != nil {
@@ -260,7 +261,7 @@ func Decode(req kmsg.Request, body []byte) error {
 
 // DecodeAliased checks a body and parses it without copies.
 //
-// Errors: ErrMalformed, ErrUnknownAPI.
+// Errors: ErrMalformed, ErrLimit, ErrUnknownAPI.
 func DecodeAliased(req kmsg.Request, body []byte) error {
 	c, err := Check(req.Key(), req.GetVersion(), body)
 	if err != nil {

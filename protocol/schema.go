@@ -265,10 +265,29 @@ type checker struct {
 	elements      int  // array elements so far
 	extraElements int  // allowed beyond MaxElements
 	unknownTags   int
-	extraTags     int // allowed beyond maxUnknownTags
-	held          int // bytes that the decoded values point to so far
-	longName      int // bytes of the longest name that applies here, 0 if none is above longNameBytes
-	repeated      int // longName, summed over the elements so far
+	extraTags     int  // allowed beyond maxUnknownTags
+	held          int  // bytes that the decoded values point to so far
+	longName      int  // bytes of the longest name that applies here, 0 if none is above longNameBytes
+	repeated      int  // longName, summed over the elements so far
+	tooLong       bool // a string is above MaxStringBytes
+}
+
+// failure says why a request body has been rejected.
+func (c *checker) failure(key, version int16) error {
+	var limit string
+	switch {
+	case c.elements > MaxElements:
+		limit = fmt.Sprintf("more than %d array elements, such as topics and partitions", MaxElements)
+	case c.tooLong:
+		limit = fmt.Sprintf("a string of more than %d bytes", MaxStringBytes)
+	case c.repeated > maxRepeatedBytes:
+		limit = fmt.Sprintf("a name of more than %d bytes, which its entries repeat to more than %d bytes", longNameBytes, maxRepeatedBytes)
+	case c.unknownTags > maxUnknownTags:
+		limit = fmt.Sprintf("more than %d unknown tagged fields", maxUnknownTags)
+	default:
+		return fmt.Errorf("%w: invalid body for API key %d version %d", ErrMalformed, key, version)
+	}
+	return fmt.Errorf("%w: %s version %d has %s", ErrLimit, APIName(key), version, limit)
 }
 
 // addString records a string's size and reports whether it is within the limits.
@@ -277,15 +296,16 @@ func (c *checker) addString(size int) bool {
 		return true
 	}
 	c.longName = max(c.longName, size)
-	return size <= MaxStringBytes
+	c.tooLong = size > MaxStringBytes
+	return !c.tooLong
 }
 
-// addElements counts the elements of an array and reports whether the long names that apply to them
-// stay within maxRepeatedBytes.
+// addElements counts the elements of an array, and reports whether they and the long names that apply to them
+// stay within the limits.
 func (c *checker) addElements(count int) bool {
 	c.elements += count
 	c.repeated += count * c.longName
-	return c.repeated <= maxRepeatedBytes
+	return c.elements <= MaxElements+c.extraElements && c.repeated <= maxRepeatedBytes
 }
 
 // check reports whether body matches l within the request limits, and returns the checker with its
@@ -311,7 +331,7 @@ func (c *checker) field(n *node, b []byte) (rest []byte, ok bool) {
 		return skip(b, n.size)
 	case kindString:
 		size, b, ok := c.length(b, 2)
-		if !ok || !c.addString(size) {
+		if !ok || size > len(b) || !c.addString(size) {
 			return nil, false
 		}
 		if size > 0 {
@@ -350,7 +370,7 @@ func (c *checker) array(elem *node, b []byte) (rest []byte, ok bool) {
 		return b, true
 	}
 	// elem.min is never 0: every field takes at least one byte, and no structure is empty.
-	if count > len(b)/elem.min || count > MaxElements+c.extraElements-c.elements || !c.addElements(count) {
+	if count > len(b)/elem.min || !c.addElements(count) {
 		return nil, false
 	}
 	if elem.kind == kindFixed {

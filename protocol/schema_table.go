@@ -3,7 +3,7 @@ package protocol
 // noFlex is used as the first flexible version of an API that has no flexible versions.
 const noFlex = 1 << 14
 
-// shapes lists every request of Kafka 4.4 that a broker or controller may receive, and our own:
+// shapes lists every request of Kafka 4.4 that a broker or controller may receive, the older versions that we serve, and our own:
 // key, first and last version, first flexible version, and the shape of the body. A shape is a
 // sequence of fields in wire order:
 //
@@ -23,9 +23,9 @@ const noFlex = 1 << 14
 var shapes = [...]shape{
 	{0, 3, 13, 9, `s h i [{s@-12 u@13+ [{i y}]}]`}, // Produce
 	{1, 4, 18, 12, `i@-14 i i i b i@7+ i@7+ [{s@-12 u@13+ [{i i@9+ l i@12+ l@5+ i #0u@17+ #1l@18+}]}] [{s@7-12 u@13+ [i]@7+}]@7+ s@11+ #0s@12+ #1{i l}@15+`}, // Fetch
-	{2, 1, 11, 6, `i b@2+ [{s [{i i@4+ l}]}] i@10+`},                                              // ListOffsets
+	{2, 0, 11, 6, `i b@2+ [{s [{i i@4+ l i@-0}]}] i@10+`},                                         // ListOffsets
 	{3, 0, 13, 9, `[{u@10+ s}] b@4+ b@8-10 b@8+`},                                                 // Metadata
-	{8, 2, 10, 8, `s i s s@7+ l@-4 [{s@-9 u@10+ [{i l i@6+ s}]}]`},                                // OffsetCommit
+	{8, 1, 10, 8, `s i s s@7+ l@2-4 [{s@-9 u@10+ [{i l l@-1 i@6+ s}]}]`},                          // OffsetCommit
 	{9, 1, 10, 6, `s@-7 [{s@-7 [i]@-7}]@-7 [{s@8+ s@9+ i@9+ [{s@8-9 u@10+ [i]@8+}]@8+}]@8+ b@7+`}, // OffsetFetch
 	{10, 0, 6, 3, `s@-3 b@1+ [s]@4+`},                                                             // FindCoordinator
 	{11, 0, 9, 6, `s i i@1+ s s@5+ s [{s y}] s@8+`},                                               // JoinGroup
@@ -36,29 +36,29 @@ var shapes = [...]shape{
 	{16, 0, 5, 3, `[s]@4+ [s]@5+`},                                                                // ListGroups
 	{17, 0, 1, noFlex, `s`},                                                                       // SaslHandshake
 	{18, 0, 5, 3, `s@3+ s@3+ s@5+ i@5+`},                                                          // ApiVersions
-	{19, 2, 7, 5, `[{s i h [{i [i]}] [{s s}]}] i b`},                                              // CreateTopics
-	{20, 1, 6, 4, `[{s@6+ u@6+}]@6+ [s]@-5 i`},                                                    // DeleteTopics
+	{19, 0, 7, 5, `[{s i h [{i [i]}] [{s s}]}] i b@1+`},                                           // CreateTopics
+	{20, 0, 6, 4, `[{s@6+ u@6+}]@6+ [s]@-5 i`},                                                    // DeleteTopics
 	{21, 0, 2, 2, `[{s [{i l}]}] i`},                                                              // DeleteRecords
 	{22, 0, 5, 2, `s i l@3+ h@3+`},                                                                // InitProducerId
-	{23, 2, 4, 4, `i@3+ [{s [{i i i}]}]`},                                                         // OffsetForLeaderEpoch
+	{23, 0, 4, 4, `i@3+ [{s [{i i@2+ i}]}]`},                                                      // OffsetForLeaderEpoch
 	{24, 0, 5, 3, `[{s@4+ l@4+ h@4+ b@4+ [{s [i]}]@4+}]@4+ s@-3 l@-3 h@-3 [{s [i]}]@-3`},          // AddPartitionsToTxn
 	{25, 0, 4, 3, `s l h s`},                                                                      // AddOffsetsToTxn
 	{26, 0, 5, 3, `s l h b`},                                                                      // EndTxn
-	{27, 1, 2, 1, `[{l h b [{s [i]}] i b@2+}]`},                                                   // WriteTxnMarkers
+	{27, 0, 2, 1, `[{l h b [{s [i]}] i b@2+}]`},                                                   // WriteTxnMarkers
 	{28, 0, 6, 3, `s s l h i@3+ s@3+ s@3+ [{s@-5 u@6+ [{i l i@2+ s}]}]`},                          // TxnOffsetCommit
-	{29, 1, 3, 2, `b s b s s b b`},                                                                // DescribeAcls
-	{30, 1, 3, 2, `[{b s b s s b b}]`},                                                            // CreateAcls
-	{31, 1, 3, 2, `[{b s b s s b b}]`},                                                            // DeleteAcls
-	{32, 1, 4, 4, `[{b s [s]}] b b@3+`},                                                           // DescribeConfigs
+	{29, 0, 3, 2, `b s b@1+ s s b b`},                                                             // DescribeAcls
+	{30, 0, 3, 2, `[{b s b@1+ s s b b}]`},                                                         // CreateAcls
+	{31, 0, 3, 2, `[{b s b@1+ s s b b}]`},                                                         // DeleteAcls
+	{32, 0, 4, 4, `[{b s [s]}] b@1+ b@3+`},                                                        // DescribeConfigs
 	{33, 0, 2, 2, `[{b s [{s s}]}] b`},                                                            // AlterConfigs
-	{34, 1, 2, 2, `[{s [{s [i]}]}]`},                                                              // AlterReplicaLogDirs
-	{35, 1, 5, 2, `[{s [i]}]`},                                                                    // DescribeLogDirs
+	{34, 0, 2, 2, `[{s [{s [i]}]}]`},                                                              // AlterReplicaLogDirs
+	{35, 0, 5, 2, `[{s [i]}]`},                                                                    // DescribeLogDirs
 	{36, 0, 2, 2, `y`},                                                                            // SaslAuthenticate
 	{37, 0, 3, 2, `[{s i [{[i]}]}] i b`},                                                          // CreatePartitions
-	{38, 1, 3, 2, `s@3+ s@3+ [{s s}] l`},                                                          // CreateDelegationToken
-	{39, 1, 2, 2, `y l`},                                                                          // RenewDelegationToken
-	{40, 1, 2, 2, `y l`},                                                                          // ExpireDelegationToken
-	{41, 1, 3, 2, `[{s s}]`},                                                                      // DescribeDelegationToken
+	{38, 0, 3, 2, `s@3+ s@3+ [{s s}] l`},                                                          // CreateDelegationToken
+	{39, 0, 2, 2, `y l`},                                                                          // RenewDelegationToken
+	{40, 0, 2, 2, `y l`},                                                                          // ExpireDelegationToken
+	{41, 0, 3, 2, `[{s s}]`},                                                                      // DescribeDelegationToken
 	{42, 0, 3, 2, `[s]`},                                                                          // DeleteGroups
 	{43, 0, 2, 2, `b@1+ [{s [i]}] i`},                                                             // ElectLeaders
 	{44, 0, 1, 1, `[{b s [{s b s}]}] b`},                                                          // IncrementalAlterConfigs

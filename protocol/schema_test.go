@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -198,11 +199,33 @@ func TestHostileCounts(t *testing.T) {
 		if (err == nil) != tt.ok {
 			t.Errorf("%s: %v", tt.name, err)
 		}
-		if err != nil && !errors.Is(err, ErrMalformed) {
+		if err != nil && !isRefusal(err) {
 			t.Errorf("%s: error %v", tt.name, err)
 		}
 	}
 	if err := Decode(&kmsg.ProduceRequest{Version: 2}, nil); !errors.Is(err, ErrUnknownAPI) {
 		t.Errorf("Produce v2: %v", err)
+	}
+}
+
+// isRefusal reports whether err is one of the errors for a request body.
+func isRefusal(err error) bool { return errors.Is(err, ErrMalformed) || errors.Is(err, ErrLimit) }
+
+// TestLimitIsNamed sends one partition more than a request may have, through each decoder.
+func TestLimitIsNamed(t *testing.T) {
+	offsets := &kmsg.ListOffsetsRequest{Version: 1, Topics: make([]kmsg.ListOffsetsRequestTopic, 1)}
+	offsets.Topics[0].Partitions = make([]kmsg.ListOffsetsRequestTopicPartition, MaxElements)
+	fetch := &kmsg.FetchRequest{Version: 4, Topics: make([]kmsg.FetchRequestTopic, 1)}
+	fetch.Topics[0].Partitions = make([]kmsg.FetchRequestTopicPartition, MaxElements)
+	produce := &kmsg.ProduceRequest{Version: 3, Topics: make([]kmsg.ProduceRequestTopic, 1)}
+	produce.Topics[0].Partitions = make([]kmsg.ProduceRequestTopicPartition, MaxElements)
+	for api, err := range map[string]error{
+		"ListOffsets version 1": Decode(NewRequest(offsets.Key(), 1), offsets.AppendTo(nil)),
+		"Fetch version 4":       new(FetchRequest).Decode(4, fetch.AppendTo(nil)),
+		"Produce version 3":     new(ProduceRequest).Decode(3, produce.AppendTo(nil), MaxElements),
+	} {
+		if want := api + " has more than 262144 array elements"; !errors.Is(err, ErrLimit) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
 	}
 }

@@ -70,7 +70,7 @@ func TestRequestStringLimit(t *testing.T) {
 					body = overlong(body)
 				}
 				for _, decode := range decoders {
-					if err := decode(body); errors.Is(err, ErrMalformed) != (n > MaxStringBytes) {
+					if err := decode(body); errors.Is(err, ErrLimit) != (n > MaxStringBytes) {
 						t.Errorf("%s: %s of %d bytes: %v", name, field, n, err)
 					}
 				}

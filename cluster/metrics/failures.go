@@ -77,6 +77,7 @@ var causeOfClose = map[string]string{
 	"no_login": causeAuthentication, "expired_session": causeAuthentication, "unknown_certificate": causeAuthentication,
 	"undecided_login": causeAuthentication, "removed_user": causeAuthentication, "revoked_certificate": causeAuthentication,
 	"frame_length": causeTooLarge, "memory_short": causeMemory, "slow_frame": causeTimeout, "unread_answers": causeTimeout,
+	"request_limit":     causeTooLarge,
 	"malformed_request": causeRequest, "short_frame": causeRequest, "unserved_api": causeRequest, "handler_panic": causeServer,
 }
 

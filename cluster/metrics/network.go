@@ -15,7 +15,7 @@ func (c *catalogue) network(src *Sources) {
 	closed := c.counter("network_connections_closed_total", "Connections closed by the broker, by reason: "+
 		"idle (connections.max.idle.ms), unread_answers (the client does not read its responses), "+
 		"memory_short (request memory was exhausted), slow_frame (a request arrived too slowly), "+
-		"frame_length (a request is larger than socket.request.max.bytes), "+
+		"frame_length (a request is larger than socket.request.max.bytes), request_limit (the log names another limit), "+
 		"tls_key_limit and tls_key_update (the connection needed new TLS keys), short_frame, malformed_request, unserved_api and others.",
 		"reason")
 	logins := c.counter("network_logins_total", "SASL authentications, by result: new, renewed (re-authentication, connections.max.reauth.ms), refused (authentication failed).", "result")

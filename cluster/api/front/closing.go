@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/login"
 	"kserver/internal/invariants"
 	"kserver/netio"
@@ -15,12 +16,11 @@ import (
 )
 
 // Connections that the client did not close itself are counted by reason. They are also logged with
-// peer, API and error, at most one line per second.
+// peer, API and error, at most one line per second for each reason.
 
 var (
-	errShortFrame     = errors.New("frame is shorter than a request header")
-	errUnsupportedAPI = errors.New("unsupported API key or version")
-	errHandlerBug     = errors.New("internal error")
+	errShortFrame = errors.New("frame is shorter than a request header")
+	errHandlerBug = errors.New("internal error")
 )
 
 // closeReasons maps errors to reason names. The first matching entry applies.
@@ -29,8 +29,8 @@ var closeReasons = []struct {
 	err  error
 }{
 	{"malformed_request", protocol.ErrMalformed},
+	{"request_limit", protocol.ErrLimit},
 	{"short_frame", errShortFrame},
-	{"unserved_api", errUnsupportedAPI},
 	{"unserved_api", protocol.ErrUnknownAPI},
 	{"handler_panic", errHandlerBug},
 	{"failed_login", login.ErrRefused},
@@ -98,9 +98,13 @@ func (f *connHandler) closed(c *netio.Conn, k *conn, err error) {
 		f.logNodeLogin(k, err)
 		return
 	}
-	if n, ok := f.closeLines.AllowCounted(struct{}{}, time.Now()); ok {
+	if errors.Is(err, protocol.ErrUnknownAPI) && k.client.From&handlers.Clients != 0 {
+		f.unserved.note(&k.header, k.client.Addr.Addr().Unmap(), time.Now())
+	}
+	if n, ok := f.closeLines.AllowCounted(reason, time.Now()); ok {
 		attrs := []any{"peer", c.RemoteAddr(), "reason", closeReasons[reason].name, "err", err}
 		if k.header.Key != noRequest {
+			attrs = append(attrs, "client_id", shortClientID(&k.header))
 			attrs = append(attrs, "last_api", protocol.APIName(k.header.Key), "last_api_version", k.header.Version)
 		} else if hint := greetingHint(err); hint != "" {
 			attrs = append(attrs, "hint", hint)

@@ -32,8 +32,9 @@ type connHandler struct {
 	monitor *saturationMonitor
 	// checkRevoked is Config.CheckRevoked.
 	checkRevoked func(listener string, state *tls.ConnectionState) error
-	// closeLines rate-limits the warnings about closed connections.
-	closeLines loglimit.Limiter[struct{}]
+	// closeLines rate-limits the warnings about closed connections, by index in closeReasons.
+	closeLines loglimit.Limiter[int]
+	unserved   unservedRequests
 	// nodeLogins rate-limits the warnings about failed logins of other nodes.
 	nodeLogins loglimit.Limiter[nodeLogin]
 	// throttled counts the requests that wait for a throttle time to end.
@@ -49,7 +50,7 @@ type connHandler struct {
 
 func newConnHandler(w *workers, watch *saturationMonitor, logger *slog.Logger) *connHandler {
 	return &connHandler{
-		workers: w, monitor: watch, logger: logger, closeLines: loglimit.Limiter[struct{}]{Interval: time.Second},
+		workers: w, monitor: watch, logger: logger, closeLines: loglimit.Limiter[int]{Interval: time.Second},
 		conns: map[*netio.Conn]*conn{}, shards: map[*netio.Loop]*shard{},
 	}
 }
@@ -219,7 +220,8 @@ func (k *conn) lookupAPI(frame []byte) (*handlers.API, error) {
 		}
 	}
 	if api == nil || api.From&k.client.From == 0 {
-		return nil, fmt.Errorf("%w: key %d", errUnsupportedAPI, key)
+		_, _ = k.header.Parse(frame) // it names the client, as far as it can be read
+		return nil, fmt.Errorf("%w: key %d", protocol.ErrUnknownAPI, key)
 	}
 	return api, nil
 }
@@ -236,7 +238,7 @@ func (k *conn) parse(api *handlers.API, frame []byte) (body []byte, err error) {
 	case served && errors.Is(err, protocol.ErrUnknownAPI): // an ApiVersions version newer than this broker supports
 		return body, nil
 	case err == nil && !served:
-		err = fmt.Errorf("%w: key %d version %d", errUnsupportedAPI, k.header.Key, k.header.Version)
+		err = fmt.Errorf("%w: key %d version %d", protocol.ErrUnknownAPI, k.header.Key, k.header.Version)
 	}
 	return body, err
 }

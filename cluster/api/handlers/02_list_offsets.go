@@ -10,7 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// ListOffsets (key 2), versions 1-11.
+// ListOffsets (key 2), versions 0-11.
 //
 // A timestamp >= 0 finds the first record at or after that time. Negative values are special: -1
 // latest, -2 earliest, -3 the record with the largest timestamp (v7), -4 earliest local (v8), -5
@@ -24,6 +24,8 @@ import (
 // A search in tiered storage leaves the worker while data is downloaded. It gets REQUEST_TIMED_OUT after
 // timeout_ms or, without one, remote.list.offsets.request.timeout.ms (KIP-1075). Unlike in Kafka, -3
 // includes the remote records.
+//
+// Version 0 asks for a list of the segments' base offsets. It gets only the latest or the earliest offset, and no search by time.
 //
 // v4 leader epochs (KIP-320) · v5 OFFSET_NOT_AVAILABLE (KIP-207) · v6 flexible · v10 timeout_ms.
 func handle02ListOffsets(b *Broker, r *Request) {
@@ -59,6 +61,9 @@ func handle02ListOffsets(b *Broker, r *Request) {
 				}
 			}
 			setListedOffset(part, found, err, r.Version)
+			if r.Version == 0 && err == nil && rp.MaxNumOffsets > 0 {
+				part.OldStyleOffsets = []int64{found.Offset}
+			}
 		}
 	}
 	if len(wait.lookups) == 0 {
@@ -93,7 +98,7 @@ var errDuplicatePartition = protocol.Errorf(protocol.InvalidRequest, "The reques
 
 // minVersionOf maps each special timestamp to the first version that supports it.
 var minVersionOf = map[int64]int16{
-	protocol.LatestTimestamp: 1, protocol.EarliestTimestamp: 1, protocol.MaxTimestamp: 7,
+	protocol.LatestTimestamp: 0, protocol.EarliestTimestamp: 0, protocol.MaxTimestamp: 7,
 	protocol.EarliestLocalTimestamp: 8, protocol.LatestTieredTimestamp: 9, protocol.EarliestPendingUploadTimestamp: 11,
 }
 
@@ -107,10 +112,12 @@ const (
 func offsetsPartition(
 	b *Broker, req *kmsg.ListOffsetsRequest, topic string, rp *kmsg.ListOffsetsRequestTopicPartition,
 ) (*replica.Partition, *protocol.Error) {
-	if rp.Timestamp < 0 {
-		if first, ok := minVersionOf[rp.Timestamp]; !ok || req.Version < first {
-			return nil, replica.ErrUnsupportedTimestamp
-		}
+	first, known := minVersionOf[rp.Timestamp]
+	if rp.Timestamp >= 0 {
+		first, known = 1, true
+	}
+	if !known || req.Version < first {
+		return nil, replica.ErrUnsupportedTimestamp
 	}
 	return b.Replicas.Partition(topic, rp.Partition)
 }

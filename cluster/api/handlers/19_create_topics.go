@@ -9,7 +9,7 @@ import (
 	"kserver/cluster/control/controller"
 )
 
-// CreateTopics (key 19), versions 2-7.
+// CreateTopics (key 19), versions 0-7.
 //
 // Topics are created independently of each other. The response is sent when the valid ones are ready
 // for produce requests. validate_only runs all checks and changes nothing.

@@ -7,7 +7,7 @@ import (
 	"kserver/protocol"
 )
 
-// DeleteTopics (key 20), versions 1-6.
+// DeleteTopics (key 20), versions 0-6.
 //
 // Topics are deleted independently of each other. The response is sent when they are gone from the
 // metadata; their files are removed later (file.delete.delay.ms). Results are in request order. Kafka

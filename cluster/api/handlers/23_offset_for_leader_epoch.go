@@ -7,13 +7,13 @@ import (
 	"kserver/protocol"
 )
 
-// OffsetForLeaderEpoch (key 23), versions 2-4 (KIP-101, KIP-279, KIP-320).
+// OffsetForLeaderEpoch (key 23), versions 0-4 (KIP-101, KIP-279, KIP-320).
 //
 // Returns, for each partition, the largest known leader epoch that is not above the requested one,
 // and its end offset (the log end offset for the latest epoch). An epoch above all known ones gets
 // -1, -1. Only the leader serves it. The handler runs on a worker, because the log may have to be
 // loaded first.
-// v3 replica_id · v4 flexible.
+// v1 the epoch in the response · v2 current_leader_epoch · v3 replica_id · v4 flexible.
 func handle23OffsetForLeaderEpoch(b *Broker, r *Request) {
 	var req kmsg.OffsetForLeaderEpochRequest
 	if !r.Decode(&req) {

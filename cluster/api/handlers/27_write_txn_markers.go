@@ -2,7 +2,7 @@ package handlers
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// WriteTxnMarkers (key 27), versions 1-2.
+// WriteTxnMarkers (key 27), versions 0-2.
 //
 // Ends transactions on partitions that this broker leads. It is sent by coordinators, and by
 // administrators to abort a hanging transaction. The response waits for the in-sync replicas.

@@ -9,7 +9,7 @@ import (
 	"kserver/security/acl"
 )
 
-// DescribeAcls (key 29), versions 1-3.
+// DescribeAcls (key 29), versions 0-3.
 //
 // Returns the ACLs that match a filter, grouped by resource. Without an authorizer it returns
 // SECURITY_DISABLED, as in Kafka. Tools that copy ACLs, such as MirrorMaker, need exactly this error

@@ -11,7 +11,7 @@ import (
 
 var errNoAuthorizer = protocol.Errorf(protocol.SecurityDisabled, "No Authorizer is configured.")
 
-// CreateAcls (key 30), versions 1-3.
+// CreateAcls (key 30), versions 0-3.
 //
 // Creates ACLs independently of each other, and responds when they are in effect. Creating an
 // existing ACL succeeds. Without an authorizer, each ACL gets SECURITY_DISABLED.

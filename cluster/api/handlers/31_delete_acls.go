@@ -7,7 +7,7 @@ import (
 	"kserver/security/acl"
 )
 
-// DeleteAcls (key 31), versions 1-3.
+// DeleteAcls (key 31), versions 0-3.
 //
 // Deletes the ACLs that match the filters and returns them. Without an authorizer, each filter gets
 // SECURITY_DISABLED.

@@ -12,7 +12,7 @@ import (
 	"kserver/protocol"
 )
 
-// DescribeConfigs (key 32), versions 1-4.
+// DescribeConfigs (key 32), versions 0-4.
 //
 // Returns the effective configs of topics, this broker, the cluster-wide broker default (name ""),
 // groups and client metrics subscriptions: all keys, or the requested keys that exist. For the log
@@ -126,6 +126,7 @@ func describedConfig(e *configs.Entry, req *kmsg.DescribeConfigsRequest) kmsg.De
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value, out.ReadOnly, out.IsSensitive = e.Name, e.Value, e.ReadOnly, e.Sensitive
 	out.Source, out.ConfigType = kmsg.ConfigSource(e.Source), kmsg.ConfigType(e.Type)
+	out.IsDefault = e.Source == configs.SourceDefault // only version 0 has it
 	if req.IncludeSynonyms {
 		for _, s := range e.Synonyms {
 			out.ConfigSynonyms = append(out.ConfigSynonyms, kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{

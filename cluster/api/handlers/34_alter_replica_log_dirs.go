@@ -6,7 +6,7 @@ import (
 	"kserver/engine"
 )
 
-// AlterReplicaLogDirs (key 34), versions 1-2 (KIP-113).
+// AlterReplicaLogDirs (key 34), versions 0-2 (KIP-113).
 //
 // Starts moves of replicas between the log directories of this broker; DescribeLogDirs shows their progress.
 // Naming a replica's current directory cancels its move. For a replica that does not exist yet, the

@@ -9,7 +9,7 @@ import (
 	"kserver/protocol"
 )
 
-// DescribeLogDirs (key 35), versions 1-5 (KIP-113).
+// DescribeLogDirs (key 35), versions 0-5 (KIP-113).
 //
 // Returns the log directories with the sizes of their replicas: all replicas (null), or the requested
 // ones that exist. An offline directory has KAFKA_STORAGE_ERROR and no replicas. A directory that

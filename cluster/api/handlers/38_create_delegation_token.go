@@ -9,7 +9,7 @@ import (
 	"kserver/security/sasl"
 )
 
-// CreateDelegationToken (key 38), versions 1-3.
+// CreateDelegationToken (key 38), versions 0-3.
 //
 // Creates a token for the client or for another owner; the latter requires the CreateTokens
 // permission on that user. Anonymous and token-authenticated clients get

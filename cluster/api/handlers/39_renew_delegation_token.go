@@ -2,7 +2,7 @@ package handlers
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// RenewDelegationToken (key 39), versions 1-2.
+// RenewDelegationToken (key 39), versions 0-2.
 //
 // Extends a token's expiry time, up to its maximum lifetime. The token's owner and renewers may send it.
 func handle39RenewDelegationToken(b *Broker, r *Request) {

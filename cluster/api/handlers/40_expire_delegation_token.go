@@ -2,7 +2,7 @@ package handlers
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// ExpireDelegationToken (key 40), versions 1-2.
+// ExpireDelegationToken (key 40), versions 0-2.
 //
 // Makes a token expire after the given period, or at once if the period is negative. The token's
 // owner and renewers may send it.

@@ -11,7 +11,7 @@ import (
 	"kserver/security/sasl"
 )
 
-// DescribeDelegationToken (key 41), versions 1-3.
+// DescribeDelegationToken (key 41), versions 0-3.
 //
 // Returns the unexpired tokens: all of them, or those whose owner, requester or renewer is named in
 // the request. A client sees the tokens that it owns, requested or may renew, and those that ACLs let

@@ -300,7 +300,9 @@ func fillOne(v reflect.Value) {
 func TestVersionsOfAnOlderController(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	b.ControllerAPIs = func() map[int16]protocol.VersionRange {
-		return map[int16]protocol.VersionRange{19: {Key: 19, Max: 7}, 45: {Key: 45}, 20: {Key: 20}, 1: {Key: 1, Max: 17}}
+		return map[int16]protocol.VersionRange{
+			19: {Key: 19, Min: 2, Max: 7}, 45: {Key: 45}, 20: {Key: 20, Min: 7, Max: 7}, 1: {Key: 1, Max: 17},
+		}
 	}
 	got := map[int16]string{}
 	for _, v := range b.advertised(Clients, true) {

@@ -12,6 +12,7 @@ import (
 
 // Versions of OffsetCommit at which its behaviour changes.
 const (
+	commitTimestamps    = 1  // the only version with a time for each partition
 	commitRetentionLast = 4  // the last version with a retention time
 	commitMemberEpoch   = 9  // the generation may be a member epoch (KIP-848)
 	commitTopicIDs      = 10 // KIP-848
@@ -96,11 +97,15 @@ func (s *shard) commitOffsets(ev *coordinator.Event, req *kmsg.OffsetCommitReque
 		if *it.code != 0 {
 			continue
 		}
+		commitMs := nowMs
+		if req.Version == commitTimestamps && it.from.Timestamp != noTimestamp {
+			commitMs = it.from.Timestamp
+		}
 		records = append(records, offsetRecord(req.Group, it.topic, it.from.Partition, &committedOffset{
 			offset:      it.from.Offset,
 			leaderEpoch: it.from.LeaderEpoch,
 			metadata:    deref(it.from.Metadata),
-			commitMs:    nowMs,
+			commitMs:    commitMs,
 			expireMs:    expireMs,
 			topicID:     it.topicID,
 		}))
