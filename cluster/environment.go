@@ -39,6 +39,8 @@ type Environment struct {
 	CheckSecurity func(map[string]configs.Security) error
 	// ListenerFull reports whether new connections wait for a connection limit. It may be nil.
 	ListenerFull func() bool
+	// Warnings describes the problems of this broker's clients, for the cluster's health. It may be nil.
+	Warnings func() []string
 	// ShortOfCPU reports whether a lack of CPU delays clients. It may be nil.
 	ShortOfCPU func() bool
 	// ReportSecurity adds the state of this node's credentials and certificates to a report. It may be nil.

@@ -50,7 +50,7 @@ func (n *Node) limitsUsed(yield func(string, float64) bool) {
 	}
 }
 
-// healthReport describes authentication, the limits and the links at this node, for the cluster's health.
+// healthReport describes authentication, the limits, the links and the clients at this node, for the cluster's health.
 func (n *Node) healthReport() operations.Logins {
 	r := n.logins.Report()
 	for _, l := range n.limits() {
@@ -62,6 +62,9 @@ func (n *Node) healthReport() operations.Logins {
 		}
 	}
 	r.Warnings = append(r.Warnings, n.linkWarnings()...)
+	if n.env.Warnings != nil && n.composed.Load() {
+		r.Warnings = append(r.Warnings, n.env.Warnings()...)
+	}
 	if b := n.cfg.Broker; !b.Roles.Broker && b.Authorizer == nil && n.composed.Load() {
 		if id, found := agreement.Enforcer(n.control.Image()); found {
 			r.Problems = append(r.Problems, fmt.Sprintf("it has no authorizer.class.name, but broker %d enforces the cluster's ACLs", id))

@@ -41,7 +41,7 @@ func addLag(ctx context.Context, s *session, list []groupLine) {
 		lags := report.Groups[list[i].Name]
 		sum := lag.Sum(lags)
 		waiting, offline := e.beyond(lags)
-		l := &groupLag{lagGaps: newLagGaps(sum.Uncommitted+waiting, sum.Expired, sum.Unknown+offline)}
+		l := &groupLag{lagGaps: newLagGaps(sum, sum.Uncommitted+waiting, sum.Unknown+offline)}
 		if l.UnknownAssignment = report.UnknownAssignments[list[i].Name]; l.UnknownAssignment {
 			l.addNote("assignment unknown")
 		}
@@ -62,14 +62,17 @@ type lagGaps struct {
 	Note              string `json:"note,omitempty"`
 }
 
-// newLagGaps takes the records that wait for a first commit, those that expired unread, and the partitions with unknown offsets.
-func newLagGaps(uncommitted, expired int64, unknown int) lagGaps {
+// newLagGaps takes a group's lag, the records that wait for a first commit, and the partitions with unknown offsets.
+func newLagGaps(sum lag.Summary, uncommitted int64, unknown int) lagGaps {
 	g := lagGaps{UnknownPartitions: unknown}
 	if uncommitted > 0 {
 		g.addNote(humanize.Comma(uncommitted) + " in partitions without a committed offset")
 	}
-	if expired > 0 {
-		g.addNote(humanize.Comma(expired) + " expired unread")
+	if sum.Expired > 0 {
+		g.addNote(humanize.Comma(sum.Expired) + " expired unread")
+	}
+	if sum.PastEnd > 0 {
+		g.addNote("committed past the end in " + count(sum.PastEnd, "partition") + ", so new records may be skipped")
 	}
 	if unknown > 0 {
 		g.addNote("unknown in " + count(unknown, "partition"))
@@ -185,7 +188,7 @@ func (cc *clusterClient) addOffsets(ctx context.Context, g *groupDescription) er
 		}
 	}
 	lags := readLags(ctx, cc, g)
-	g.lagGaps = newLagGaps(uncommitted, lag.Sum(lags).Expired, unknown)
+	g.lagGaps = newLagGaps(lag.Sum(lags), uncommitted, unknown)
 	g.addAges(lags)
 	return nil
 }

@@ -76,6 +76,10 @@ func (s *GroupLag) Close() {
 
 // Each is lag.Tracker.Each for all groups that this broker coordinates, with the most recent commits first.
 func (s *GroupLag) Each(ctx context.Context, f func(*lag.GroupLag)) error {
+	return s.each(ctx, s.tracker, f)
+}
+
+func (s *GroupLag) each(ctx context.Context, tracker *lag.Tracker, f func(*lag.GroupLag)) error {
 	s.round.Lock()
 	defer s.round.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
@@ -102,7 +106,7 @@ func (s *GroupLag) Each(ctx context.Context, f func(*lag.GroupLag)) error {
 		groups[i] = g.Group
 	}
 	s.others, s.began = lag.Leaders{Cluster: &lagPeers{cfg: s.cfg}}, s.cfg.Now()
-	return s.tracker.Each(ctx, groups, f)
+	return tracker.Each(ctx, groups, f)
 }
 
 // await calls ask, and waits until ask delivers its result.
@@ -181,7 +185,8 @@ func (s *GroupLag) Extents(ctx context.Context, partitions []lag.TopicPartition)
 			others = append(others, tp)
 			continue
 		}
-		if !p.Loaded() && s.cfg.Now().Sub(s.began) > lagLoadTime || p.Activate() != nil {
+		tooLateToLoad := !p.Loaded() && s.cfg.Now().Sub(s.began) > lagLoadTime
+		if tooLateToLoad || p.Activate() != nil || p.HighWatermarkStale() {
 			continue
 		}
 		extents[tp] = lag.Extent{Start: p.Log().LogStartOffset(), End: p.HighWatermark()}

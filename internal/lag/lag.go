@@ -34,6 +34,9 @@ type Lag struct {
 	log *partition
 }
 
+// PastEnd reports whether the group has committed an offset that the partition does not have yet. Its lag is then 0.
+func (l Lag) PastEnd() bool { return l.End != Unknown && l.Committed > l.End }
+
 // GroupLag is the lag of one group.
 type GroupLag struct {
 	Group

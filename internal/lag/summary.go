@@ -14,6 +14,8 @@ type Summary struct {
 	Uncommitted int64
 	// Expired is the sum of Lag.Expired.
 	Expired int64
+	// PastEnd counts the partitions for which Lag.PastEnd holds.
+	PastEnd int
 	// Idle is the least Lag.Idle.
 	Idle time.Duration
 	// undated is set if the lag includes a record of unknown age.
@@ -49,6 +51,9 @@ func (s *Summary) Add(l *Lag) {
 	}
 	s.Records += l.Records
 	s.Expired += l.Expired
+	if l.PastEnd() {
+		s.PastEnd++
+	}
 	s.Uncommitted += l.Waiting
 	s.MaxRecords = max(s.MaxRecords, l.Records)
 	empty := l.End != Unknown && l.Start == l.End

@@ -15,6 +15,8 @@ type Config struct {
 	// MaxTimes is the number of record timestamps that the groups with members share in one round; 2000 by default. The groups
 	// without members share as many.
 	MaxTimes int
+	// RecordsOnly leaves the lag in time unknown, so that a round reads no record.
+	RecordsOnly bool
 	// Now returns the current time; time.Now by default.
 	Now func() time.Time
 }
@@ -60,7 +62,7 @@ type round struct {
 	tails      int // counts the lookups of readTails
 }
 
-// partition is what a round knows of a partition. Its offsets are read once, and are Unknown if that has failed.
+// partition is what a round knows of a partition. Its offsets are Unknown if they could not be read.
 type partition struct {
 	Extent
 	growth    *growth // nil with unknown offsets
@@ -96,7 +98,10 @@ func (r *round) read(ctx context.Context, groups []Group, f func(*GroupLag)) (of
 			batch[i].Lags = nil // or each element would grow to the size of the largest group
 		}
 	}
-	err := errors.Join(r.source.Commits(ctx, batch), r.measure(ctx, batch), r.readTails(ctx, batch), r.date(ctx, batch))
+	err := errors.Join(r.source.Commits(ctx, batch), r.measure(ctx, batch))
+	if !r.cfg.RecordsOnly {
+		err = errors.Join(err, r.readTails(ctx, batch), r.date(ctx, batch))
+	}
 	for i := range batch {
 		if offsets += len(batch[i].Lags); batch[i].Found {
 			f(&batch[i])
@@ -126,7 +131,8 @@ func (r *round) measure(ctx context.Context, batch []GroupLag) error {
 	return err
 }
 
-// link gives the lags of one topic their partitions, and appends those that are new in this round to unread.
+// link gives the lags of one topic their partitions, and appends those that are new in this round to unread. So it does with a
+// partition whose end was read for an earlier batch, and before a commit: the commit would seem to be past the end.
 func (r *round) link(lags []Lag, unread []TopicPartition) []TopicPartition {
 	known := r.partitions[lags[0].Topic]
 	if known == nil {
@@ -138,6 +144,8 @@ func (r *round) link(lags []Lag, unread []TopicPartition) []TopicPartition {
 		if l.log = known[l.Partition]; l.log == nil {
 			l.log = &partition{Extent: Extent{Unknown, Unknown}}
 			known[l.Partition], unread = l.log, append(unread, l.TopicPartition)
+		} else if l.log.End != Unknown && l.Committed > l.log.End {
+			l.log.Extent, unread = Extent{Unknown, Unknown}, append(unread, l.TopicPartition)
 		}
 	}
 	return unread

@@ -225,6 +225,38 @@ func TestOverview(t *testing.T) {
 	}
 }
 
+// growing is a partition whose groups commit its end while a round reads them.
+type growing struct {
+	fake
+	end int64
+}
+
+func (s *growing) Commits(_ context.Context, groups []GroupLag) error {
+	s.end++
+	for i := range groups {
+		groups[i].Found = true
+		groups[i].Add("t", 0, s.end)
+	}
+	return nil
+}
+
+func (s *growing) Extents(context.Context, []TopicPartition) (map[TopicPartition]Extent, error) {
+	return map[TopicPartition]Extent{{"t", 0}: {End: s.end}}, nil
+}
+
+func TestLateCommitIsNotPastTheEnd(t *testing.T) {
+	groups, seen := make([]Group, 2*firstBatchGroups), 0
+	err := NewTracker(new(growing), Config{RecordsOnly: true}).Each(t.Context(), groups, func(g *GroupLag) {
+		seen++
+		if l := g.Lags[0]; l.End != l.Committed {
+			t.Errorf("the end is %d at the commit %d", l.End, l.Committed)
+		}
+	})
+	if err != nil || seen != len(groups) {
+		t.Errorf("%d groups: %v", seen, err)
+	}
+}
+
 func TestSum(t *testing.T) {
 	got := Sum([]Lag{{Records: 3, Behind: time.Minute}, {Records: 5, Behind: Unknown}, {Records: Unknown, Behind: Unknown}})
 	if want := (Summary{Records: 8, MaxRecords: 5, Behind: time.Minute, Partitions: 3, Unknown: 1}); got != want {
