@@ -569,7 +569,7 @@ step_migration-rest() {
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part migration-rest
 }
 
-# Cluster links from Kafka on ZooKeeper and from kserver, and a second site that runs for ten minutes.
+# Cluster links from Kafka on ZooKeeper and from kserver, Flink jobs that move, and a second site that runs for ten minutes.
 step_link-rest() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part link-rest

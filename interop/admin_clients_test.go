@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/IBM/sarama"
+	oldsarama "github.com/Shopify/sarama"
 )
 
 // adminClients are the clients that have an admin API. Each gets a topic with two partitions, 30 records
@@ -22,6 +23,8 @@ var adminClients = []struct {
 	{"sarama 2.0", administerBy(newSaramaAdmin(sarama.V2_0_0_0))},
 	{"sarama 2.8", administerBy(newSaramaAdmin(sarama.DefaultVersion))},
 	{"sarama 4.3", administerBy(newSaramaAdmin(sarama.MaxVersion))},
+	{"sarama 1.38.1 as 1.0", administerBy(newOldSaramaAdmin(oldsarama.DefaultVersion))},
+	{"sarama 1.38.1 as 2.8", administerBy(newOldSaramaAdmin(oldsarama.V2_8_0_0))},
 	{"kafka-go", administerBy(newKafkaGoAdmin)},
 	{"confluent_kafka", administerByProgram(pythonProgram("confluent_kafka_client.py"))},
 	{"kafka_python", administerByProgram(pythonProgram("kafka_python_client.py"))},
@@ -132,7 +135,9 @@ func administerGroup(t *testing.T, a admin, topic, group string) {
 		t.Errorf("commit: %v", err)
 	}
 	answer(a.committed(group, topic)).is(t, "committed offset after the change", 20)
-	if err := a.deleteGroup(group); err != nil {
+	if err := a.deleteGroup(group); errors.Is(err, errors.ErrUnsupported) {
+		return
+	} else if err != nil {
 		t.Errorf("delete the group: %v", err)
 	}
 	groups, err = a.groups()

@@ -50,6 +50,16 @@ func LocateAvro() (*Java, error) { return locate("avro.xml", []string{"AvroOracl
 // LocateWire resolves Square's Wire, and compiles the program WireReader.
 func LocateWire() (*Java, error) { return locate("wire.xml", []string{"WireReader.java"}) }
 
+// LocateFlink resolves a release of Apache Flink and of its Kafka connector, and compiles the program FlinkCopy. It logs warnings.
+func LocateFlink(release, connector string) (*Java, error) {
+	j, err := locate("flink.xml", []string{"FlinkCopy.java"}, "-Dflink.version="+release, "-Dconnector.version="+connector)
+	if err != nil {
+		return nil, err
+	}
+	j.options = []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
+	return j, nil
+}
+
 // LocateClient resolves one version of the Java client library. Its class path has the programs compiled
 // against version compiledAgainst, followed by the programs compiled against the newest version.
 func LocateClient(version, compiledAgainst string) (*Java, error) {
