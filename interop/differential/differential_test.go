@@ -22,9 +22,19 @@ func TestDifferentialACLs(t *testing.T) {
 	if os.Getenv("KSERVER_ENDPOINT") != "" && os.Getenv("KSERVER_AUTHORIZER") == "" {
 		t.Skip("KSERVER_AUTHORIZER=1 says that the broker has an authorizer")
 	}
-	play(t, "testdata/acls", endpoint(t, map[string]string{
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
-	}), (*Target).Guard)
+	play(t, "testdata/acls", endpoint(t, withAuthorizer), (*Target).Guard)
+}
+
+var withAuthorizer = map[string]string{
+	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+}
+
+// TestDifferentialKafka3 compares the versions that Kafka 4 has removed with a recording of Kafka 3.9.
+func TestDifferentialKafka3(t *testing.T) {
+	if isApache() || (os.Getenv("KSERVER_ENDPOINT") != "" && os.Getenv("KSERVER_AUTHORIZER") == "") {
+		t.Skip("the broker must have these versions, and KSERVER_AUTHORIZER=1 says that it has an authorizer")
+	}
+	play(t, "testdata/kafka3", endpoint(t, withAuthorizer), nil)
 }
 
 // TestDifferentialTiered compares a broker that has tiered storage with the recording.

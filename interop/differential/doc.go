@@ -30,7 +30,7 @@
 // The scripts in testdata/acls run against a broker with an authorizer, from an address that has only
 // the permissions that the script grants. They have a separate list of differences. So do the
 // scripts in testdata/tiered, which run with tiered storage: on Kafka with its LocalTieredStorage, and
-// on kserver with a file:// store.
+// on kserver with a file:// store. Those in testdata/kafka3 are recorded from Kafka 3.9, with KSERVER_ENDPOINT.
 //
 // The broker needs the settings in Settings. -run 'Differential/01_fetch/some_words' chooses scripts.
 //

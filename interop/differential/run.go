@@ -145,6 +145,14 @@ func (t *Target) prepareTransactions() error {
 func (t *Target) prepareShares() error {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorType, find.CoordinatorKeys = 6, 2, []string{"any:AAAAAAAAAAAAAAAAAAAAAQ:0"}
+	versions, err := t.side.Do(kmsg.NewPtrApiVersionsRequest())
+	if err != nil {
+		return err
+	}
+	isShareFetch := func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == int16(kmsg.ShareFetch) }
+	if !slices.ContainsFunc(versions.(*kmsg.ApiVersionsResponse).ApiKeys, isShareFetch) {
+		return nil
+	}
 	return settle("__share_group_state", func(topic string) (bool, error) {
 		resp, err := t.side.Do(find)
 		if err != nil {

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,7 +26,7 @@ import (
 // timeout_ms or, without one, remote.list.offsets.request.timeout.ms (KIP-1075). Unlike in Kafka, -3
 // includes the remote records.
 //
-// Version 0 asks for a list of the segments' base offsets. It gets only the latest or the earliest offset, and no search by time.
+// Version 0 asks for a list of the segments' base offsets. The log counts as one segment, and a search by time is refused.
 //
 // v4 leader epochs (KIP-320) · v5 OFFSET_NOT_AVAILABLE (KIP-207) · v6 flexible · v10 timeout_ms.
 func handle02ListOffsets(b *Broker, r *Request) {
@@ -61,8 +62,9 @@ func handle02ListOffsets(b *Broker, r *Request) {
 				}
 			}
 			setListedOffset(part, found, err, r.Version)
-			if r.Version == 0 && err == nil && rp.MaxNumOffsets > 0 {
-				part.OldStyleOffsets = []int64{found.Offset}
+			if r.Version == 0 && err == nil {
+				offsets := slices.Compact([]int64{found.Offset, min(found.Offset, p.Log().LogStartOffset())})
+				part.OldStyleOffsets = offsets[:min(len(offsets), max(0, int(rp.MaxNumOffsets)))]
 			}
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // groups and client metrics subscriptions: all keys, or the requested keys that exist. For the log
 // level, see loggers.go. Unlike Kafka, it shows allow.everyone.if.no.acl.found to a request that names
 // the key, so that kserver acl add need not warn where a first ACL is harmless.
-// v1 source and synonyms (KIP-226) · v3 type and documentation (KIP-569) · v4 flexible.
+// v0 leaves is_default false, as Kafka 3.9 does · v1 source and synonyms (KIP-226) · v3 type and documentation (KIP-569) · v4 flexible.
 func handle32DescribeConfigs(b *Broker, r *Request) {
 	var req kmsg.DescribeConfigsRequest
 	if !r.Decode(&req) {
@@ -126,7 +126,6 @@ func describedConfig(e *configs.Entry, req *kmsg.DescribeConfigsRequest) kmsg.De
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value, out.ReadOnly, out.IsSensitive = e.Name, e.Value, e.ReadOnly, e.Sensitive
 	out.Source, out.ConfigType = kmsg.ConfigSource(e.Source), kmsg.ConfigType(e.Type)
-	out.IsDefault = e.Source == configs.SourceDefault // only version 0 has it
 	if req.IncludeSynonyms {
 		for _, s := range e.Synonyms {
 			out.ConfigSynonyms = append(out.ConfigSynonyms, kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
