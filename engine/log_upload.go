@@ -93,9 +93,9 @@ func (l *Log) openSegment(a readArgs, epochs []EpochEntry) (*Sealed, error) {
 	return s, nil
 }
 
-// describeIfStable completes s if it is durable and below the last stable offset. Otherwise it releases s, and returns nil.
+// describeIfStable completes s if it is durable and all its transactions are decided. Otherwise it releases s, and returns nil.
 func (l *Log) describeIfStable(s *Sealed) (_ *Sealed, err error) {
-	if s.End <= min(l.lastStable.Load(), l.durable.Load()) {
+	if s.End <= min(l.decidedEnd(), l.durable.Load()) {
 		if err = cmp.Or(l.syncForUpload(s.End), l.describe(s)); err == nil {
 			return s, nil
 		}
@@ -104,6 +104,14 @@ func (l *Log) describeIfStable(s *Sealed) (_ *Sealed, err error) {
 		err = nil
 	}
 	return nil, err
+}
+
+// decidedEnd is the last stable offset, except that the log start offset does not raise it: a pin may read deleted records.
+func (l *Log) decidedEnd() int64 {
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	highWatermark := l.highWatermark.Load()
+	return min(highWatermark, l.firstUnstable(highWatermark))
 }
 
 // syncForUpload syncs a relaxed log up to end. Otherwise a power failure could leave the bucket with records that the

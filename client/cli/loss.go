@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +28,7 @@ func (cc *clusterClient) losses(r resource, change configChange) (losses []comma
 	ctx, cancel := cc.optional(cc.signals)
 	defer cancel()
 	if r.kind == kmsg.ConfigResourceTypeBroker && change.has(backupRetentionKey) {
-		losses = cc.backupLosses(change)
+		losses = cc.backupLosses(ctx, r.name, change)
 	}
 	var err error
 	switch {
@@ -50,10 +49,19 @@ func (cc *clusterClient) losses(r resource, change configChange) (losses []comma
 const backupRetentionKey = "remote.log.backup.retention.ms"
 
 // backupLosses returns what the bucket gives up if a change lowers backupRetentionKey.
-func (cc *clusterClient) backupLosses(change configChange) []command.Loss {
-	after, err := strconv.ParseInt(strings.TrimSpace(change.values[backupRetentionKey]), 10, 64)
-	if err != nil { // the key is unset, or the cluster refuses the value
-		after = operations.DefaultBackupRetention.Milliseconds()
+func (cc *clusterClient) backupLosses(ctx context.Context, broker string, change configChange) []command.Loss {
+	const graceKey = "remote.log.delete.grace.ms"
+	brokers, err := cc.brokerValues(ctx, broker, change, backupRetentionKey, graceKey)
+	if err != nil {
+		brokers = []inheritance{{after: change.values}}
+	}
+	after := int64(retention.Unlimited)
+	for _, b := range brokers {
+		kept := retention.Limit(b.after[backupRetentionKey])
+		if kept == retention.Unlimited { // the key is unset, or the cluster refuses the value
+			kept = min(operations.DefaultBackupRetention.Milliseconds(), retention.Limit(b.after[graceKey]))
+		}
+		after = min(after, kept)
 	}
 	var before int64
 	switch b := cc.backups(); {
@@ -161,7 +169,17 @@ func lowered(brokers []inheritance, before, after map[string]string) retention.L
 }
 
 // inheritances returns the inheritance of each running broker for a change of all brokers, or that of one for its own change.
-func (cc *clusterClient) inheritances(ctx context.Context, broker string, change configChange) (found []inheritance, _ error) {
+func (cc *clusterClient) inheritances(ctx context.Context, broker string, change configChange) ([]inheritance, error) {
+	keys := append(slices.Collect(maps.Values(defaultKeys)), "log.retention.minutes", "log.retention.hours")
+	found, err := cc.brokerValues(ctx, broker, change, keys...)
+	for i, b := range found {
+		found[i] = inheritance{inherit(b.before), inherit(b.after)}
+	}
+	return found, err
+}
+
+// brokerValues is inheritances for the values of some settings of the brokers themselves.
+func (cc *clusterClient) brokerValues(ctx context.Context, broker string, change configChange, keys ...string) (found []inheritance, _ error) {
 	m, err := cc.adm.BrokerMetadata(ctx)
 	if err != nil {
 		return nil, err
@@ -170,21 +188,20 @@ func (cc *clusterClient) inheritances(ctx context.Context, broker string, change
 	if broker != "" {
 		level = kmsg.ConfigSourceDynamicBrokerConfig
 	}
-	keys := append(slices.Collect(maps.Values(defaultKeys)), "log.retention.minutes", "log.retention.hours")
 	for _, b := range m.Brokers {
 		if id := fmt.Sprint(b.NodeID); broker == "" || broker == id {
 			entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeBroker, id}, keys...)
 			if err != nil {
 				return nil, err
 			}
-			found = append(found, inheritance{inherit(entries, level, configChange{}), inherit(entries, level, change)})
+			found = append(found, inheritance{valuesAfter(entries, level, configChange{}), valuesAfter(entries, level, change)})
 		}
 	}
 	return found, nil
 }
 
-// inherit returns what topics inherit from a broker with these settings, after a change at one level of them.
-func inherit(entries []configEntry, level kmsg.ConfigSource, change configChange) map[string]string {
+// valuesAfter returns the values of a broker's settings after a change at one level of them.
+func valuesAfter(entries []configEntry, level kmsg.ConfigSource, change configChange) map[string]string {
 	values := map[string]string{}
 	for _, e := range entries {
 		levels := map[kmsg.ConfigSource]string{} // the lowest has precedence
@@ -200,6 +217,11 @@ func inherit(entries []configEntry, level kmsg.ConfigSource, change configChange
 			values[e.Name] = levels[slices.Min(slices.Collect(maps.Keys(levels)))]
 		}
 	}
+	return values
+}
+
+// inherit returns what topics inherit from a broker with these values.
+func inherit(values map[string]string) map[string]string {
 	inherited := map[string]string{}
 	for key, from := range defaultKeys {
 		inherited[key] = values[from]

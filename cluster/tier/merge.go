@@ -3,7 +3,6 @@ package tier
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"io"
 	"slices"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"kserver/engine/index"
 	"kserver/internal/planted"
 	"kserver/protocol/operations"
-	"kserver/protocol/recordbatch"
 )
 
 // Each recovery point ends a segment, however few records that has. When no kept point ends between adjacent segments, the
@@ -133,8 +131,6 @@ func (l *leader) replace(pieces []manifest.Segment, edit func(*manifest.Manifest
 	return l.m.cfg.Store.Delete(l.ctx, others...)
 }
 
-var errLostMarker = errors.New("the segments stay separate, because the abort marker of a transaction is missing between them")
-
 // putMerged writes a segment with the records of adjacent ones. It is in the name of the leader that has written the last of
 // them: without a manifest, the segment of the latest leader counts as the end of the log.
 func (l *leader) putMerged(pieces []manifest.Segment) (_ manifest.Segment, err error) {
@@ -142,18 +138,11 @@ func (l *leader) putMerged(pieces []manifest.Segment) (_ manifest.Segment, err e
 	var last *manifest.Index
 	var aborted []index.AbortedTxn
 	for _, s := range pieces {
-		position := len(all)
 		if last, all, err = l.readSegment(s, all); err != nil {
 			if manifest.Lost(err) {
 				l.merges.damaged = s.End
 			}
 			return manifest.Segment{}, err
-		}
-		// In a restored copy, an abort marker may be lost in a gap. Consumers would then skip the producer's later records too.
-		first := recordbatch.Batch(all[position:]).BaseOffset()
-		if slices.ContainsFunc(aborted, func(t index.AbortedTxn) bool { return s.Base <= t.LastOffset && t.LastOffset < first }) {
-			l.merges.damaged = s.Base
-			return manifest.Segment{}, errLostMarker
 		}
 		aborted = append(aborted, last.Aborted...)
 	}

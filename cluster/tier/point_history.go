@@ -93,10 +93,14 @@ func (p *points) warnOfLosses(known, stored *backup.Points) {
 	}
 }
 
-// warnOfLessRetention logs when the retention has been lowered, because its unit is easy to mistake.
+// warnOfLessRetention logs when the retention has been lowered, or is very short from the start. Its unit is easy to mistake.
 func (p *points) warnOfLessRetention() {
 	before := p.retained
 	p.retained = p.retention()
+	if p.retained != before && p.m.cfg.Retention(-1) > 0 && p.retained < p.m.pointInterval() {
+		p.m.cfg.Logger.Warn("remote.log.backup.retention.ms is shorter than the time between recovery points: no mistake can be undone",
+			"retention", p.retained)
+	}
 	if p.retained < before {
 		p.m.cfg.Logger.Warn("remote.log.backup.retention.ms was lowered: the bucket gives up older recovery points and deleted records",
 			"from", before, "to", p.retained)

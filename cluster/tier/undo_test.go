@@ -89,6 +89,46 @@ func TestCopyPassesRecordsThatWereNeverUploaded(t *testing.T) {
 	expect(c.world, "the start and the gaps after a loss", [2]int64{stored.Start, stored.Gaps}, [2]int64{4, 4})
 }
 
+// abortedInCopy returns the offsets at which a copy of the tiered topic has abort markers, and those that its indexes name.
+func (c *historyWorld) abortedInCopy() (markers, listed []int64) {
+	p := c.copyOf(topicID, nil)
+	m, _, err := manifest.Load(c.Context(), c.store, p)
+	c.must(err)
+	for _, s := range m.Tail {
+		x, err := manifest.LoadIndex(c.Context(), c.store, p, s)
+		c.must(err)
+		for _, t := range x.Aborted {
+			listed = append(listed, t.FirstOffset, t.LastOffset)
+		}
+		for rest := c.store.Bytes(p.LogKey(s)); len(rest) > 0; {
+			var batch recordbatch.Batch
+			batch, rest, err = recordbatch.Next(rest)
+			c.must(err)
+			if batch.IsControl() {
+				markers = append(markers, batch.BaseOffset())
+			}
+		}
+	}
+	return markers, listed
+}
+
+// The transaction is deleted while it is open, and a point waits for it. Its marker is deleted before any upload.
+func TestCopyKeepsAnAbortedTransactionAborted(t *testing.T) {
+	c := newHistoryWorld(t, day)
+	c.work(snapshotInterval)
+	c.other.beginTxn()
+	c.run(snapshotInterval)
+	c.must(c.out.Log().SetLogStartOffset(2))
+	c.run(snapshotInterval / 4)
+	c.other.abortTxn(0)
+	c.run(snapshotInterval / 4)
+	c.must(c.out.Log().SetLogStartOffset(3))
+	c.work(3 * snapshotInterval)
+	markers, listed := c.abortedInCopy()
+	expect(c.world, "the markers", fmt.Sprint(markers), "[2]")
+	expect(c.world, "the aborted transaction in its segment and in the marker's", fmt.Sprint(listed), "[1 2 1 2]")
+}
+
 func TestDeletedRecordsOutlastTheManifestAndTiering(t *testing.T) {
 	c := newHistoryWorld(t, day)
 	c.work(5 * snapshotInterval)

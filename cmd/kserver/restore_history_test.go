@@ -201,6 +201,29 @@ func TestLessBackupRetentionIsALoss(t *testing.T) {
 	u.contains(exitFailed, "config unset broker default remote.log.backup.retention.ms", "Topic orders matches orders")
 }
 
+func TestUnsetBackupRetentionFollowsTheGracePeriod(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	u.startOne(words("--remote.log.delete.grace.ms 2000")...)
+	u.storeOrders("first")
+	u.run(exitOK, words("config set broker default remote.log.backup.retention.ms=86400000")...)
+	u.awaitOutput("older than 2", words("config unset broker default remote.log.backup.retention.ms --dry-run")...)
+}
+
+func TestCopyNamesWhatItLacks(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	u.startOne()
+	u.storeOrders("first", "second")
+	u.awaitPoint()
+	u.run(exitOK, words("topic delete-records orders --before 1")...)
+	u.awaitListed("orders", 2, func(_ *restore.Report, t *restore.Topic) bool { return t.Start(0) == 1 })
+	later := restore.PointTime(time.Now().Truncate(time.Second).Add(30*time.Second + time.Millisecond))
+	u.contains(exitOK, "restore topic orders --as copy --dry-run --at "+later, "the bucket has no recovery point of "+later)
+	u.run(exitOK, words("topic delete orders")...)
+	u.contains(exitOK, "restore topic orders --dry-run", "only --as NAME brings those back")
+}
+
 func TestRestoreAtAPointWithFewerPartitions(t *testing.T) {
 	t.Parallel()
 	u := newBucketUser(t)

@@ -124,17 +124,19 @@ func (c *Copy) writeSnapshot(ctx context.Context, store objstore.Store, from *Ar
 func (c *Copy) writeSegments(ctx context.Context, store objstore.Store, from *manifest.Manifest, to manifest.Partition,
 	random io.Reader,
 ) error {
-	segments := slices.Clone(from.Tail)
+	var segments []manifest.Segment
 	var objects []copiedObject
 	for i, s := range from.Tail {
-		if i > 0 && segments[i-1].End < s.Base {
-			var err error
-			if segments[i], err = closeGap(ctx, store, from.Partition, to, s, segments[i-1].End); err != nil {
+		if i > 0 && from.Tail[i-1].End < s.Base {
+			closing, err := closeGap(ctx, store, from.Partition, to, from.Tail[i-1], s)
+			if err != nil {
 				return err
 			}
-			objects = append(objects, copiedObject{from.Partition.LogKey(s), to.LogKey(segments[i]), s.Bytes})
+			segments = append(segments, closing...)
+			objects = append(objects, copiedObject{from.Partition.LogKey(s), to.LogKey(closing[len(closing)-1]), s.Bytes})
 			continue
 		}
+		segments = append(segments, s)
 		objects = append(objects, copiedObject{from.Partition.LogKey(s), to.LogKey(s), s.Bytes},
 			copiedObject{from.Partition.IndexKey(s), to.IndexKey(s), s.IndexBytes})
 	}
@@ -149,20 +151,6 @@ func (c *Copy) writeSegments(ctx context.Context, store objstore.Store, from *ma
 	b := m.Encode()
 	_, err := store.Put(ctx, to.ManifestKey(), bytes.NewReader(b), int64(len(b)), objstore.Condition{Absent: true})
 	return err
-}
-
-// closeGap writes the index with which a copied segment begins at the offset base, as one does whose first records are compacted.
-func closeGap(ctx context.Context, store objstore.Store, from, to manifest.Partition, s manifest.Segment, base int64) (
-	manifest.Segment, error,
-) {
-	x, err := manifest.LoadIndex(ctx, store, from, s)
-	if err != nil {
-		return s, err
-	}
-	x.Chunks[0].Base = base
-	s, b := x.Encode(manifest.Rebased(s.Name, base))
-	_, err = store.Put(ctx, to.IndexKey(s), bytes.NewReader(b), int64(len(b)), objstore.Condition{})
-	return s, err
 }
 
 type copiedObject struct {

@@ -126,6 +126,17 @@ func TestThinning(t *testing.T) {
 	}
 }
 
+func TestThinningAllowsForAStaleReport(t *testing.T) {
+	begin, points := time.Unix(1_800_000_000, 0).Truncate(time.Hour), &Points{}
+	for i := range 30 {
+		points.History = append(points.History, &Point{Taken: begin.Add(time.Duration(i) * time.Second), Spare: i != 20})
+	}
+	points.Thin(begin.Add(9 * time.Hour))
+	if kept := points.History; len(kept) != 8 || kept[1].Taken.Sub(begin) != 15*time.Second {
+		t.Errorf("%d points are kept, want the first, the last, and those from 15 to 20 s", len(kept))
+	}
+}
+
 func TestFormerSnapshotLosesItsExpiredVersions(t *testing.T) {
 	b := newWorld(t).newBroker()
 	b.apply(&metadata.TopicRecord{Name: "t", ID: topicID}, &metadata.PartitionRecord{TopicID: topicID, Partition: ledInEpoch(0)})

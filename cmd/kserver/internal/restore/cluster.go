@@ -182,6 +182,7 @@ func (r *Restorer) planFor(ctx context.Context, without []string, newest bool) (
 		} else if err := r.returnToAt(points); err != nil {
 			return nil, err
 		}
+		r.warnOfOtherPoint(points.Safe, report)
 		r.topicsAt(ctx, m, points.Safe, report)
 		report.LaterPoints = kept - 1 - len(points.History)
 	}

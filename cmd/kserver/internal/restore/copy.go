@@ -192,6 +192,7 @@ func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, re
 	}
 	if !r.At.IsZero() {
 		t.Partitions = int32(len(t.point.Topics[t.ID])) // its keys were placed for that number
+		r.warnOfOtherPoint(t.point, report)
 	}
 	err := r.loadStored(ctx, report)
 	if err == nil && !live && t.point == nil {
@@ -219,6 +220,9 @@ func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, re
 
 // warnOfMissed counts the deleted offsets of a topic that its copy lacks.
 func (r *Restorer) warnOfMissed(t *Topic, report *Report) {
+	if slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && !s.Snapshot && s.Start > 0 }) {
+		report.warnf("the copy lacks the records before FIRST-OFFSETS, which were deleted before their upload, or too long ago")
+	}
 	for i, s := range t.Stored {
 		if s != nil && s.Gaps > 0 {
 			report.warnf("partition %d: the copy lacks %d offsets before %d, which were deleted before their upload, or whose objects are lost",
@@ -239,8 +243,8 @@ func (r *Restorer) warnOfMissed(t *Topic, report *Report) {
 	}
 }
 
-// warnOfEarlier names the newest point that begins before the copy. There is one only if a manifest has not noted a deletion: an
-// earlier release has written it, or it was lost.
+// warnOfEarlier names the newest point with tiered records that the copy lacks. There is one only if the topic has since been compacted,
+// or if a manifest has not noted a deletion: an earlier release has written it, or it was lost.
 func (r *Restorer) warnOfEarlier(ctx context.Context, t *Topic, report *Report) {
 	points, err := backup.LoadPoints(ctx, r.Store)
 	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
@@ -249,8 +253,13 @@ func (r *Restorer) warnOfEarlier(ctx context.Context, t *Topic, report *Report) 
 	for _, point := range slices.Backward(points.History) {
 		for i, s := range t.Stored {
 			m := point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)})
-			if s != nil && m.Snapshot == 0 && m.Start < min(m.End, s.Start) {
-				report.warnf("an older recovery point has deleted records that this copy lacks: --at %s", operations.PointTime(point.Taken))
+			switch at := operations.PointTime(point.Taken); {
+			case s == nil || m.Snapshot != 0 || m.End == 0:
+			case s.Snapshot:
+				report.warnf("this copy lacks what was deleted or compacted since the topic was tiered; for its tiered records, add --at %s", at)
+				return
+			case m.Start < min(m.End, s.Start):
+				report.warnf("an older recovery point has deleted records that this copy lacks: --at %s", at)
 				return
 			}
 		}

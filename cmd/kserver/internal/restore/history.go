@@ -49,6 +49,14 @@ func (r *Restorer) pointAt(points []*backup.Point) (*backup.Point, error) {
 		operations.PointTime(r.At), operations.PointTime(points[0].Taken), configs.BackupRetention)
 }
 
+// warnOfOtherPoint warns if r.At is in milliseconds, as the printed time of a point has, and selects an earlier point.
+func (r *Restorer) warnOfOtherPoint(point *backup.Point, report *Report) {
+	inMilliseconds := r.At.Nanosecond() != 0 && r.At.Equal(r.At.Truncate(time.Millisecond))
+	if inMilliseconds && point.Taken.Before(r.At) {
+		report.warnf("the bucket has no recovery point of %s: this is the one before it, which lacks later records", operations.PointTime(r.At))
+	}
+}
+
 // returnToAt makes the point that r.At selects the safe one, if that is set.
 func (r *Restorer) returnToAt(points *backup.Points) error {
 	if r.At.IsZero() {

@@ -44,6 +44,9 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 	if !slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil }) {
 		return nil, fmt.Errorf("the bucket has no records of the topic %s", t.Name)
 	}
+	if slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && !s.Snapshot && s.KeptFrom < s.Start }) {
+		report.warnf("the bucket also has records that were deleted before the topic was: only --as NAME brings those back")
+	}
 	if err := checkNames(report.Topics, existing); err != nil {
 		return nil, fmt.Errorf("%w\nor keep that topic, and restore the deleted one beside it with --as NAME", err)
 	}
