@@ -25,6 +25,13 @@ var costlyInits = map[string]int{
 	"github.com/prometheus/procfs":                   150,
 	"github.com/prometheus/client_golang/prometheus": 100,
 	"google.golang.org/protobuf/types/descriptorpb":  100,
+
+	// The generated tables of the services that give AWS credentials.
+	"github.com/aws/aws-sdk-go-v2/service/signin/schemas":             120,
+	"github.com/aws/aws-sdk-go-v2/service/sts/schemas":                150,
+	"github.com/aws/aws-sdk-go-v2/service/sso/internal/endpoints":     100,
+	"github.com/aws/aws-sdk-go-v2/service/ssooidc/internal/endpoints": 100,
+	"github.com/aws/aws-sdk-go-v2/service/sts/internal/endpoints":     100,
 }
 
 // Every node pays for package initialization at every start, also for features that are off.

@@ -1,121 +1,132 @@
-// Package awsidentity finds the AWS credentials of this process, in its environment, in the AWS files, or from the role of its
-// pod, task or machine. It contacts no service until the credentials are used. Any goroutine may use them.
+// Package awsidentity finds the AWS credentials of this process with AWS's SDK: in its environment, in the AWS files, or from the
+// role of its pod, task or machine. It contacts no service until the credentials are used. Any goroutine may use them.
+//
+// It differs from the SDK's default configuration in these ways:
+//
+//   - The role of the pod, task or machine never stands in for a profile that is missing, unreadable or incomplete, and a web
+//     identity comes only before the default profile. Either would be another identity than the operator has chosen.
+//   - Credentials are renewed before they expire, and stay in use while that fails. Keys without an expiry are read again.
+//   - A profile's credential_process runs without a shell (process.go).
+//   - A CA bundle adds to the system's CAs, and one that cannot be read is no error by itself (bundle.go).
 package awsidentity
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"os"
-	"os/exec"
-	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
+	"github.com/aws/smithy-go/logging"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 const (
-	// roleTimeout limits a request for the credentials of a role.
-	roleTimeout = 5 * time.Second
-	// renewBackoff is the time after a failed renewal for which credentials that are still valid are used.
-	renewBackoff = 30 * time.Second
 	// sessionName is the default name of a role's session. It is part of the principal, which must not change when a Kafka
-	// connection reauthenticates. The library would choose a new name for each renewal.
+	// connection reauthenticates. The SDK would choose a new name for each renewal.
 	sessionName = "kserver"
+	// sessionDuration is the default lifetime of an assumed role's credentials.
+	sessionDuration = time.Hour
+	// globalRegion selects the global endpoint of STS.
+	globalRegion = "aws-global"
 )
 
-// ErrNoCredentials means that no source has keys. The error that wraps it gives the reason for each source, and no secret.
+// ErrNoCredentials means that the chosen source has given no keys. The error that wraps it has the reason, and no secret.
 var ErrNoCredentials = errors.New("found no credentials")
 
-// Credentials uses the first of these that has keys: the AWS environment variables, the profile, and, if withRole is set, the
-// role of the pod, task or machine. Temporary credentials are renewed on use, after 80% of their lifetime.
-func (p Profile) Credentials(withRole bool, transport http.RoundTripper) *credentials.Credentials {
-	c := &chain{sources: []source{{"AWS_ACCESS_KEY_ID", &credentials.EnvAWS{}}, p.source()}}
-	if withRole && mayAskForRole(os.Getenv) && !p.namesIdentity() {
-		role := &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: roleTimeout}}
-		role.EKSIdentity.RoleSessionName = sessionName
-		c.sources = append(c.sources, source{"role", role})
-	}
-	return credentials.New(c)
+// Credentials uses the first of these that is configured: keys in the environment, the profile, and, if withRole is set, the
+// role of the pod, task or machine. A pod's web identity comes before the default profile.
+func (p Profile) Credentials(withRole bool) *credentials.Credentials {
+	hadIdentity := p.namesIdentity() // the role must not take over if the file disappears
+	return renewed(func(ctx context.Context) (aws.Credentials, error) {
+		env, _ := config.NewEnvConfig() // an error is about another variable, and the SDK reports it when it loads
+		current := p.readAgain()
+		switch {
+		case env.Credentials.HasKeys():
+			return env.Credentials, nil
+		case withRole && env.WebIdentityTokenFilePath != "" && p.name == defaultProfile:
+			return current.roleKeys(ctx)
+		case withRole && !hadIdentity && !current.namesIdentity():
+			return current.roleKeys(ctx)
+		}
+		return current.ownKeys(ctx)
+	})
 }
 
 // OwnCredentials is like Credentials, but uses only the profile.
 func (p Profile) OwnCredentials() *credentials.Credentials {
-	return credentials.New(&chain{sources: []source{p.source()}})
+	return renewed(func(ctx context.Context) (aws.Credentials, error) { return p.readAgain().ownKeys(ctx) })
 }
 
-func (p Profile) source() source {
-	if p.settings["role_arn"] != "" {
-		return source{"profile", new(assumedRole)}
+// roleKeys returns the credentials of the pod, task or machine.
+func (p Profile) roleKeys(ctx context.Context) (aws.Credentials, error) {
+	cfg, err := p.load(ctx)
+	if err != nil {
+		return aws.Credentials{}, err
 	}
-	return source{"credentials file", &credentials.FileAWSCredentials{Profile: p.name}}
+	return cfg.Credentials.Retrieve(ctx)
 }
 
-// mayAskForRole obeys AWS_EC2_METADATA_DISABLED, which the library ignores. The library asks the metadata service
-// only if none of the other three variables is set.
-func mayAskForRole(getenv func(string) string) bool {
-	ownService := getenv("AWS_WEB_IDENTITY_TOKEN_FILE")+getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+
-		getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != ""
-	return ownService || !strings.EqualFold(getenv("AWS_EC2_METADATA_DISABLED"), "true")
-}
-
-// assumedRole refuses a profile with role_arn. The library would use the profile's own keys instead of the role.
-type assumedRole struct{ credentials.Static }
-
-func (*assumedRole) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	return credentials.Value{}, errors.New("role_arn is not supported: use credential_process, or AWS_ROLE_ARN with a web identity")
-}
-
-type source struct {
-	name     string
-	provider credentials.Provider
-}
-
-// chain is a credentials.Provider. Unlike the library's, it reports why it has found no keys, instead of going on
-// anonymously. Its Credentials serializes the calls.
-type chain struct {
-	sources []source
-	current credentials.Provider
-	value   credentials.Value // from current
-	retry   time.Time         // of the next attempt, after a failed renewal
-}
-
-// RetrieveWithCredContext keeps credentials that are still valid if their renewal fails.
-func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	provider, value, err := c.search(cc)
-	if err != nil && time.Now().Before(c.value.Expiration) {
-		c.retry = time.Now().Add(min(renewBackoff, time.Until(c.value.Expiration)))
-		return c.value, nil
+// ownKeys returns the credentials of the identity that the profile names.
+func (p Profile) ownKeys(ctx context.Context) (aws.Credentials, error) {
+	switch {
+	case p.err != nil:
+		return aws.Credentials{}, p.err
+	case !p.namesIdentity():
+		return aws.Credentials{}, fmt.Errorf("no keys in AWS_ACCESS_KEY_ID or in the profile %s", p.name)
 	}
-	c.current, c.value, c.retry = provider, value, time.Time{}
-	return value, err
-}
-
-func (c *chain) search(cc *credentials.CredContext) (credentials.Provider, credentials.Value, error) {
-	var tried []string
-	for _, s := range c.sources {
-		value, err := s.provider.RetrieveWithCredContext(cc)
-		switch {
-		case err != nil:
-			reason := err.Error()
-			if _, isFile := s.provider.(*credentials.FileAWSCredentials); isFile && !os.IsNotExist(err) && !os.IsPermission(err) {
-				reason = "malformed, or without the profile" // the parser's message would quote a line
-				if strings.HasPrefix(err.Error(), "invalid credential process") || errors.As(err, new(*exec.ExitError)) {
-					reason = "credential_process has failed, or has no argument"
-				}
-			}
-			tried = append(tried, s.name+": "+reason)
-		case value.AccessKeyID == "" || value.SecretAccessKey == "":
-			tried = append(tried, s.name+": no keys")
-		default:
-			return s.provider, value, nil
+	cfg, err := p.load(ctx, config.WithSharedConfigProfile(p.name))
+	if err != nil {
+		return aws.Credentials{}, err
+	}
+	switch sourceOf(cfg) {
+	case aws.CredentialSourceIMDS, aws.CredentialSourceHTTP:
+		return aws.Credentials{}, fmt.Errorf("the profile %s is incomplete: it has no source of credentials", p.name)
+	case aws.CredentialSourceProfileProcess:
+		if p.settings["role_arn"] == "" {
+			return runProcess(ctx, p.settings["credential_process"])
 		}
 	}
-	return nil, credentials.Value{}, fmt.Errorf("%w (%s)", ErrNoCredentials, strings.Join(tried, "; "))
+	keys, err := cfg.Credentials.Retrieve(ctx)
+	if errors.As(err, new(*processcreds.ProviderError)) { // it may quote the output
+		err = errors.New("credential_process has failed")
+	}
+	if err != nil {
+		return aws.Credentials{}, fmt.Errorf("profile %s: %w", p.name, err)
+	}
+	return keys, nil
 }
 
-func (c *chain) Retrieve() (credentials.Value, error) { return c.RetrieveWithCredContext(nil) }
+// sourceOf returns the first of the sources that the SDK has chosen.
+func sourceOf(cfg aws.Config) aws.CredentialSource {
+	if provider, ok := cfg.Credentials.(aws.CredentialProviderSource); ok && len(provider.ProviderSources()) > 0 {
+		return provider.ProviderSources()[0]
+	}
+	return aws.CredentialSourceUndefined
+}
 
-func (c *chain) IsExpired() bool {
-	return c.current == nil || c.current.IsExpired() && !time.Now().Before(c.retry)
+// load lets the SDK choose a source of credentials. It asks none of them yet.
+func (p Profile) load(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, error) {
+	return config.LoadDefaultConfig(ctx, append(options,
+		config.WithSharedConfigFiles([]string{configFile()}),
+		config.WithSharedCredentialsFiles([]string{credentialsFile()}),
+		config.WithDefaultRegion(globalRegion),
+		config.WithLogger(logging.Nop{}),
+		config.WithRetryMaxAttempts(1), // the next use tries again
+		p.withHTTPClient,
+		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 }), // renewer needs the real expiry
+		config.WithAssumeRoleCredentialOptions(setSessionDefaults),
+		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) {
+			o.RoleSessionName = cmp.Or(o.RoleSessionName, sessionName)
+		}),
+	)...)
+}
+
+func setSessionDefaults(o *stscreds.AssumeRoleOptions) {
+	o.RoleSessionName = cmp.Or(o.RoleSessionName, sessionName)
+	o.Duration = cmp.Or(o.Duration, sessionDuration)
 }

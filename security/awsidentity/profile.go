@@ -2,66 +2,74 @@ package awsidentity
 
 import (
 	"cmp"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
-	"net/http"
 	"os"
+	"slices"
 
 	"gopkg.in/ini.v1"
 )
 
-// Profile holds the settings of an AWS profile. The library reads its keys, but ignores its other settings.
+const defaultProfile = "default"
+
+// identityKeys are the settings by which a profile names an identity.
+var identityKeys = []string{
+	"aws_access_key_id", "role_arn", "credential_process", "sso_role_name", "sso_session", "sso_start_url", "login_session",
+}
+
+// Profile holds the settings of an AWS profile. The SDK reads them too, but skips a file or line that it cannot read.
 type Profile struct {
 	name     string
 	settings map[string]string
+	err      error // why the settings are not known, or nil
 }
 
-// malformed is set in a profile if a file exists but cannot be read, and so may name an identity.
-const malformed = "(malformed)"
+func configFile() string {
+	return cmp.Or(os.Getenv("AWS_CONFIG_FILE"), os.ExpandEnv("$HOME/.aws/config"))
+}
+
+func credentialsFile() string {
+	return cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), os.ExpandEnv("$HOME/.aws/credentials"))
+}
 
 // ReadProfile merges a profile's sections in the two AWS files. Without a name, the environment selects the profile.
 // A file that cannot be read is reported when the credentials are used.
 func ReadProfile(name string) Profile {
-	p := Profile{cmp.Or(name, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default"), map[string]string{}}
-	for _, file := range [][2]string{{"AWS_CONFIG_FILE", "config"}, {"AWS_SHARED_CREDENTIALS_FILE", "credentials"}} {
-		path := cmp.Or(os.Getenv(file[0]), os.ExpandEnv("$HOME/.aws/")+file[1])
-		if f, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true}, path); err == nil {
+	name = cmp.Or(name, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), defaultProfile)
+	return Profile{name: name}.readAgain()
+}
+
+func (p Profile) readAgain() Profile {
+	p.settings, p.err = map[string]string{}, nil
+	for _, path := range []string{configFile(), credentialsFile()} {
+		if _, err := os.Stat(path); err != nil { // such as in a home directory that the service may not enter
+			continue
+		}
+		f, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true}, path)
+		switch {
+		case err == nil:
 			maps.Copy(p.settings, f.Section(p.name).KeysHash())
 			maps.Copy(p.settings, f.Section("profile "+p.name).KeysHash())
-		} else if _, err := os.Stat(path); err == nil {
-			p.settings[malformed] = file[1]
+		case errors.Is(err, fs.ErrPermission):
+			p.err = err
+		default: // the parser's message would quote a line
+			p.err = fmt.Errorf("%s is malformed", path)
 		}
+	}
+	if p.err == nil && len(p.settings) == 0 && p.name != defaultProfile {
+		p.err = fmt.Errorf("the AWS files are without the profile %s", p.name)
 	}
 	return p
 }
 
-// namesIdentity reports whether the operator has chosen an identity, for which the machine's role must not stand in.
+// namesIdentity reports whether the operator may have chosen an identity, for which the machine's role must not stand in.
 func (p Profile) namesIdentity() bool {
-	s := p.settings
-	missing := len(s) == 0 && p.name != "default"
-	return missing || s[malformed]+s["role_arn"]+s["aws_access_key_id"]+s["credential_process"]+s["sso_role_name"] != ""
+	return p.err != nil || slices.ContainsFunc(identityKeys, func(key string) bool { return p.settings[key] != "" })
 }
 
 // Region returns the region of the environment or else of the profile, or "".
 func (p Profile) Region() string {
 	return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p.settings["region"])
-}
-
-// TrustBundle adds the CAs of AWS_CA_BUNDLE to those that t trusts. The variable may be meant for another program, so the error matters
-// only if the other CAs do not verify a server.
-func (p Profile) TrustBundle(t *http.Transport) error {
-	path := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), p.settings["ca_bundle"])
-	if path == "" {
-		return nil
-	}
-	roots, _ := x509.SystemCertPool() // without any, the bundle suffices
-	roots = cmp.Or(roots, x509.NewCertPool())
-	if text, err := os.ReadFile(path); err != nil || !roots.AppendCertsFromPEM(text) {
-		return fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %w", cmp.Or(err, errors.New(path+" has no PEM certificate")))
-	}
-	t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
-	return nil
 }

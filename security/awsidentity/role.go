@@ -2,11 +2,15 @@ package awsidentity
 
 import (
 	"cmp"
-	"errors"
-	"net/http"
+	"context"
+	"fmt"
 	"os"
 	"strings"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awscredentials "github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
@@ -17,40 +21,37 @@ type Role struct {
 	STSRegion string
 }
 
-// Credentials returns the role's temporary credentials, which it requests and renews with those of caller.
-func (r Role) Credentials(caller *credentials.Credentials, transport http.RoundTripper) *credentials.Credentials {
-	endpoint, region := credentials.DefaultSTSRoleEndpoint, "us-east-1"
-	if r.STSRegion != "" && r.STSRegion != "aws-global" {
-		endpoint, region = "https://sts."+r.STSRegion+".amazonaws.com", r.STSRegion
-	}
-	if strings.HasPrefix(region, "cn-") {
-		endpoint += ".cn"
-	}
-	session := &roleSession{caller: caller, STSAssumeRole: credentials.STSAssumeRole{
-		Client:      &http.Client{Transport: transport, Timeout: roleTimeout},
-		STSEndpoint: cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), endpoint),
-		Options: credentials.STSAssumeRoleOptions{
-			RoleARN: r.ARN, RoleSessionName: cmp.Or(r.SessionName, sessionName), ExternalID: r.ExternalID, Location: region,
-		},
-	}}
-	return credentials.New(&chain{sources: []source{{"role " + r.ARN, session}}})
+// Assume returns the role's temporary credentials, which it requests and renews with the profile's Credentials.
+func (p Profile) Assume(r Role) *credentials.Credentials {
+	caller := p.Credentials(true)
+	return renewed(func(ctx context.Context) (aws.Credentials, error) {
+		own, err := caller.GetWithContext(nil)
+		if err != nil {
+			return aws.Credentials{}, fmt.Errorf("role %s: %w", r.ARN, err)
+		}
+		client := sts.New(sts.Options{
+			Region: cmp.Or(r.STSRegion, globalRegion), BaseEndpoint: optional(os.Getenv("AWS_ENDPOINT_URL_STS")),
+			Credentials: awscredentials.NewStaticCredentialsProvider(own.AccessKeyID, own.SecretAccessKey, own.SessionToken),
+			HTTPClient:  p.httpClient(), RetryMaxAttempts: 1,
+		})
+		keys, err := stscreds.NewAssumeRoleProvider(client, r.ARN, func(o *stscreds.AssumeRoleOptions) {
+			o.RoleSessionName, o.ExternalID = r.SessionName, optional(r.ExternalID)
+		}, setSessionDefaults).Retrieve(ctx)
+		if err == nil {
+			return keys, nil
+		}
+		reason := err.Error()
+		if own.SessionToken != "" { // a refusal may quote the request
+			reason = strings.ReplaceAll(reason, own.SessionToken, "[hidden]")
+		}
+		return aws.Credentials{}, fmt.Errorf("role %s: %s", r.ARN, reason)
+	})
 }
 
-// roleSession gives the library the caller's current keys for each request, since they may be temporary too.
-type roleSession struct {
-	credentials.STSAssumeRole
-	caller *credentials.Credentials
-}
-
-func (s *roleSession) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	keys, err := s.caller.GetWithContext(cc)
-	if err != nil {
-		return credentials.Value{}, err
+// optional returns nil for "".
+func optional(s string) *string {
+	if s == "" {
+		return nil
 	}
-	s.Options.AccessKey, s.Options.SecretKey, s.Options.SessionToken = keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken
-	value, err := s.STSAssumeRole.RetrieveWithCredContext(cc)
-	if err != nil && keys.SessionToken != "" { // a refusal may quote the request
-		err = errors.New(strings.ReplaceAll(err.Error(), keys.SessionToken, "[hidden]"))
-	}
-	return value, err
+	return &s
 }

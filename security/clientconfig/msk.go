@@ -118,16 +118,15 @@ type iamClient struct {
 
 func newIAMClient(options map[string]string) *iamClient {
 	profile := awsidentity.ReadProfile(options["awsProfileName"])
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
-	c := &iamClient{badBundle: profile.TrustBundle(transport), keys: profile.Credentials(true, transport)}
+	c := &iamClient{badBundle: profile.TrustBundle(new(http.Transport)), keys: profile.Credentials(true)}
 	if options["awsProfileName"] != "" {
 		c.keys = profile.OwnCredentials()
 	}
 	if arn := options["awsRoleArn"]; arn != "" {
-		c.keys = awsidentity.Role{
+		c.keys = profile.Assume(awsidentity.Role{
 			ARN: arn, SessionName: options["awsRoleSessionName"], ExternalID: options["awsRoleExternalId"],
 			STSRegion: options["awsStsRegion"],
-		}.Credentials(c.keys, transport)
+		})
 	}
 	return c
 }

@@ -153,7 +153,7 @@ func TestIAMIdentity(t *testing.T) {
 	}{
 		{"", profile, keys, "variable in"},
 		{"", profile, []string{"AWS_PROFILE", "p"}, "profile in"},
-		{"", profile, nil, "found no credentials (AWS_ACCESS_KEY_ID: no keys; credentials file: "},
+		{"", profile, nil, "found no credentials ("},
 		{"awsProfileName=p", profile, keys, "profile in"},
 		{"awsProfileName=q", profile, keys, "without the profile"},
 		{"awsProfileName=p", "[p]\nhunter2", keys, "malformed"},

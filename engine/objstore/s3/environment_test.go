@@ -37,14 +37,14 @@ func TestRoleDoesNotReplaceProfile(t *testing.T) {
 	defer role.Close()
 	for config, want := range map[string]string{
 		"[profile p]\nregion=r":                                                 "of the machine",
-		"[profile p]\nrole_arn=r\nsource_profile=q":                             "role_arn is not supported",
-		"[profile p]\nrole_arn=r\naws_access_key_id=i\naws_secret_access_key=s": "role_arn is not supported",
+		"[profile p]\nrole_arn=r\nsource_profile=q":                             "failed to load assume role",
+		"[profile p]\nrole_arn=r\naws_access_key_id=i\naws_secret_access_key=s": "127.0.0.1:1",
 		"[profile p]\ncredential_process=false now":                             "credential_process has failed",
-		"[profile p]\nROLE_ARN=r":                                               "role_arn is not supported",
+		"[profile p]\nROLE_ARN=r":                                               "incomplete",
 		"[profile p]\nregion=r\nnonsense":                                       "malformed",
 		"[profile q]\nregion=r":                                                 "without the profile",
 	} {
-		isolate(t, config, "AWS_PROFILE", "p", "AWS_CONTAINER_CREDENTIALS_FULL_URI", role.URL)
+		isolate(t, config, "AWS_PROFILE", "p", "AWS_CONTAINER_CREDENTIALS_FULL_URI", role.URL, "AWS_ENDPOINT_URL_STS", "http://127.0.0.1:1")
 		s, err := New(Config{Location: objstore.Location{Bucket: "test", Endpoint: "127.0.0.1:1", RoleCredentials: true}})
 		must(t, err)
 		if value, err := s.credentials.GetWithContext(nil); !strings.Contains(fmt.Sprint(value.AccessKeyID, err), want) {

@@ -71,7 +71,7 @@ func New(cfg Config) (*Store, error) {
 	transport.MaxIdleConnsPerHost = maxIdleConns
 	profile := awsidentity.ReadProfile("")
 	s := &Store{
-		bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg, profile, transport), partBytes: partBytes,
+		bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg, profile), partBytes: partBytes,
 		google: l.Google, encryption: encryptionHeaders(l), keyPause: time.Second, badBundle: profile.TrustBundle(transport),
 	}
 	options := minio.Options{Creds: s.credentials, Secure: !l.PlainHTTP, Region: l.Region}
@@ -113,11 +113,11 @@ func New(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-func newCredentials(cfg Config, p awsidentity.Profile, transport http.RoundTripper) *credentials.Credentials {
+func newCredentials(cfg Config, p awsidentity.Profile) *credentials.Credentials {
 	if cfg.AccessKeyID != "" {
 		return credentials.NewStaticV4(cfg.AccessKeyID, cfg.SecretAccessKey, "")
 	}
-	return p.Credentials(cfg.Location.RoleCredentials, transport)
+	return p.Credentials(cfg.Location.RoleCredentials)
 }
 
 func (s *Store) newClient(endpoint string, options minio.Options, transport http.RoundTripper, attempts int) (*minio.Core, error) {
