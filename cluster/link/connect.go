@@ -8,8 +8,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"kserver/cluster/configs"
@@ -25,6 +28,9 @@ type Connection struct {
 	Client    peer.Client
 	Bootstrap []peer.Node
 	Tuning    Tuning
+	// Reload, if not nil, reads the link's file again, for the sockets that Client opens from now on. Those that are open stay.
+	// It returns false if the file needs another Connection.
+	Reload func() bool
 }
 
 // Connector makes the Connection of a link. Its client must refuse any other cluster than clusterID, unless that is "".
@@ -39,36 +45,68 @@ const (
 // Sockets returns the Connector of a real broker. Each call reads the link's file again.
 func Sockets(b *configs.Broker) Connector {
 	return func(link string, s *operations.LinkSettings, clusterID string) (*Connection, error) {
-		addresses, file := s.Source, &clientconfig.Connection{}
-		if s.SourceConfig != "" {
-			var err error
-			if file, err = clientconfig.Load(filepath.Join(b.LinkDir, filepath.Base(s.SourceConfig)), os.Environ()); err != nil {
-				return nil, fmt.Errorf("cannot use the link's file in %s: %w", configs.LinkDirKey, err)
-			}
-			if addresses = strings.FieldsFunc(file.Bootstrap, func(r rune) bool { return r == ',' || r == ' ' }); len(addresses) == 0 {
-				return nil, fmt.Errorf("%s has no bootstrap.servers", s.SourceConfig)
-			}
-		}
-		bootstrap, err := parseAddresses(addresses)
+		first, err := readAccess(b.LinkDir, s)
 		if err != nil {
 			return nil, err
 		}
-		tuning := tuningOf(file.Others)
-		tuning.Ignored = append(tuning.Ignored, file.Notices...)
+		var latest atomic.Pointer[access]
+		latest.Store(first)
 		cfg := peer.Config{
-			Foreign: true, ClientID: cmp.Or(tuning.ClientID, "kserver-link-"+link), SoftwareVersion: version.Number,
+			Foreign: true, ClientID: cmp.Or(first.tuning.ClientID, "kserver-link-"+link), SoftwareVersion: version.Number,
 			ClusterID:      func() string { return clusterID },
-			ConnectTimeout: connectTimeout, BackoffMax: maxRedial, Login: func(peer.Node) sasl.Client { return file.Login },
+			ConnectTimeout: connectTimeout, BackoffMax: maxRedial, Login: func(peer.Node) sasl.Client { return latest.Load().file.Login },
 			MaxResponseBytes: max(b.Network.MaxRequestBytes, 4*maxFetchBytes), // followers could not fetch a larger batch
 		}
-		if file.Encrypted() {
+		if first.file.Encrypted() {
 			cfg.Protect = func(ctx context.Context, conn net.Conn, to peer.Node) (net.Conn, error) {
-				secure := tls.Client(conn, file.TLS(to.Host))
+				secure := tls.Client(conn, latest.Load().file.TLS(to.Host))
 				return secure, secure.HandshakeContext(ctx)
 			}
 		}
-		return &Connection{peer.New(cfg), bootstrap, tuning}, nil
+		reload := func() bool {
+			next, err := readAccess(b.LinkDir, s)
+			if err != nil || !next.fitsClientOf(first) {
+				return false
+			}
+			latest.Store(next)
+			return true
+		}
+		return &Connection{peer.New(cfg), first.bootstrap, first.tuning, reload}, nil
 	}
+}
+
+// access is what a link's settings and its file say about the way to the source.
+type access struct {
+	file      *clientconfig.Connection // empty without a file
+	bootstrap []peer.Node
+	tuning    Tuning
+}
+
+func readAccess(dir string, s *operations.LinkSettings) (*access, error) {
+	addresses, file := s.Source, &clientconfig.Connection{}
+	if s.SourceConfig != "" {
+		var err error
+		if file, err = clientconfig.Load(filepath.Join(dir, filepath.Base(s.SourceConfig)), os.Environ()); err != nil {
+			return nil, fmt.Errorf("cannot use the link's file in %s: %w", configs.LinkDirKey, err)
+		}
+		addresses = strings.FieldsFunc(file.Bootstrap, func(r rune) bool { return r == ',' || r == ' ' })
+		if len(addresses) == 0 {
+			return nil, fmt.Errorf("%s has no bootstrap.servers", s.SourceConfig)
+		}
+	}
+	bootstrap, err := parseAddresses(addresses)
+	if err != nil {
+		return nil, err
+	}
+	tuning := tuningOf(file.Others)
+	tuning.Ignored = append(tuning.Ignored, file.Notices...)
+	return &access{file, bootstrap, tuning}, nil
+}
+
+// fitsClientOf reports whether a differs from other at most in its login and certificates.
+func (a *access) fitsClientOf(other *access) bool {
+	return slices.Equal(a.bootstrap, other.bootstrap) && a.file.Encrypted() == other.file.Encrypted() &&
+		reflect.DeepEqual(a.tuning, other.tuning)
 }
 
 // parseAddresses ignores a scheme such as SASL_SSL://, as Kafka's clients do.

@@ -60,14 +60,20 @@ func newSource(m *Manager, open func() (*Connection, error)) *source {
 	}
 }
 
-// connect opens the connection if that is due.
+// connect opens the connection, or reads its file again, if that is due. One refused login must not close the sockets that work:
+// a source may admit only a few logins a second. Package peer retries each socket with its own backoff.
 func (s *source) connect() error {
 	if s.open == nil || !s.renew || s.m.now().Before(s.renewAt) {
 		return s.err
 	}
+	s.renew, s.renewAt = false, s.m.now().Add(s.renewal.Next())
+	if s.connected() && s.conn.Reload != nil && s.conn.Reload() {
+		return nil
+	}
 	s.disconnect()
 	conn, err := s.open()
-	if s.err, s.renew, s.renewAt = err, err != nil, s.m.now().Add(s.renewal.Next()); err != nil {
+	s.err, s.renew = err, err != nil
+	if err != nil {
 		return err
 	}
 	if s.conn != nil && !slices.Equal(s.conn.Bootstrap, conn.Bootstrap) {
@@ -77,8 +83,10 @@ func (s *source) connect() error {
 	return nil
 }
 
+func (s *source) connected() bool { return s.conn != nil && s.err == nil }
+
 func (s *source) disconnect() {
-	if s.conn != nil && s.err == nil {
+	if s.connected() {
 		s.m.cfg.Executor().Post(s.conn.Client.Close) // it waits for appends
 	}
 	s.err = peer.ErrClosed

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -27,6 +28,7 @@ type imitation struct {
 	real             user
 	behind           string
 	leader, follower *net.TCPAddr
+	open             atomic.Int32 // the number of connections
 
 	mu    sync.Mutex
 	edit  func(exchange) // several may run at once
@@ -35,7 +37,12 @@ type imitation struct {
 
 func imitate(t *testing.T, edit func(exchange)) *imitation {
 	address := startBroker(t)
-	m := &imitation{real: user{t, []string{cli.EnvBootstrap + "=" + address}}, behind: address, edit: edit}
+	return imitateAt(t, address, address, edit)
+}
+
+// imitateAt imitates the listener behind of a running broker. The test's own commands use address.
+func imitateAt(t *testing.T, address, behind string, edit func(exchange)) *imitation {
+	m := &imitation{real: user{t, []string{cli.EnvBootstrap + "=" + address}}, behind: behind, edit: edit}
 	m.leader, m.follower = m.listen(t, false), m.listen(t, true)
 	t.Cleanup(m.disconnect)
 	return m
@@ -81,6 +88,8 @@ func (m *imitation) serve(conn net.Conn, follower bool) {
 		return
 	}
 	defer behind.Close()
+	m.open.Add(1)
+	defer m.open.Add(-1)
 	m.mu.Lock()
 	m.conns = append(m.conns, conn)
 	m.mu.Unlock()
