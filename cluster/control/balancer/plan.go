@@ -116,7 +116,8 @@ func (s *survey) plan() *plan {
 		return moves, total
 	}
 	result := s.solve(cluster, p, true)
-	if !s.spread && result.Any(func(m planner.Move) bool { return m.Reason == planner.SpreadTopic }) {
+	spreadIsDue := s.spread || p.changesHolders(s.image, &result)
+	if !spreadIsDue && result.Any(func(m planner.Move) bool { return m.Reason == planner.SpreadTopic }) {
 		p.report.OnRequest, p.report.OnRequestBytes = list(result)
 		result = s.solve(cluster, p, false)
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"kserver/cluster/control/balancer/planner"
 	"kserver/cluster/metadata"
 )
 
@@ -18,9 +19,22 @@ const (
 	noteSpread = "spread"
 )
 
+// holdersNote returns the value that noteHolders should have.
+func (p *plan) holdersNote() string { return fmt.Sprint(slices.Sorted(maps.Keys(p.holders))) }
+
+// changesHolders reports whether noteSpread is about to be set, because the holders have changed or result adds one. The plan must
+// already spread the topics then: if its moves only evened out the totals, the next plan would undo some of them.
+func (p *plan) changesHolders(image *metadata.MetadataImage, result *planner.Result) bool {
+	own := image.BalancerNotes()
+	changed := own.Has(noteHolders) && own.Values[noteHolders] != p.holdersNote()
+	return changed || result.Any(func(m planner.Move) bool {
+		return slices.ContainsFunc(m.Copies, func(c planner.Copy) bool { return !p.holders[c.Broker] })
+	})
+}
+
 // updateSpread returns the records that bring noteHolders and noteSpread up to date. There must be a plan.
 func (b *Balancer) updateSpread(image *metadata.MetadataImage) []metadata.Record {
-	own, holders := image.BalancerNotes(), fmt.Sprint(slices.Sorted(maps.Keys(b.plan.holders)))
+	own, holders := image.BalancerNotes(), b.plan.holdersNote()
 	switch {
 	case len(b.plan.holders) == 0:
 	case !own.Has(noteHolders):
