@@ -207,7 +207,7 @@ func (cc *clusterClient) describeGroup(ctx context.Context, name string) (groupD
 			return g, err
 		}
 		switch d, ok := described[name]; {
-		case !ok || errors.Is(d.Err, kerr.GroupIDNotFound):
+		case !ok || notOfThisProtocol(d.Err):
 		case d.Err != nil:
 			return g, client.ResponseError("group "+name, d.Err, "")
 		default:
@@ -249,6 +249,12 @@ func (cc *clusterClient) describeGroup(ctx context.Context, name string) (groupD
 		g.addMember(groupMember{ID: m.MemberID, Instance: deref(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Topics: topics}, assigned)
 	}
 	return g, nil
+}
+
+// notOfThisProtocol reports whether the describe request of a group protocol has found no such group. A broker may
+// advertise the request although the protocol is switched off, as Kafka 3.9 does by default.
+func notOfThisProtocol(err error) bool {
+	return errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.UnsupportedVersion)
 }
 
 func (g *groupDescription) addMember(m groupMember, assigned kadm.TopicsSet) {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,7 +42,7 @@ func (cc *clusterClient) describeStreamsGroup(ctx context.Context, g *groupDescr
 	}
 	d := &resp.Groups[0]
 	switch err := kerr.ErrorForCode(d.ErrorCode); {
-	case errors.Is(err, kerr.GroupIDNotFound):
+	case notOfThisProtocol(err):
 		return false, nil
 	case err != nil:
 		return false, client.ResponseError("group "+g.Name, err, deref(d.ErrorMessage))
