@@ -363,7 +363,8 @@ func TestBalancerLimitsMovesAndSurvivesFailover(t *testing.T) {
 	s.run(time.Minute)
 	s.expectState(operations.BalancerMoving, "")
 	moves, sum := balancer.DescribeMoves(s.draft, s.evidence.Usage())
-	if moves.Total != 2 || moves.Items[0].Reason != "spread the topic" || sum != (operations.Progress{CopiedBytes: mib, TotalBytes: 2 * mib}) {
+	halfCopied := operations.Progress{CopiedBytes: mib, TotalBytes: 2 * mib}
+	if moves.Total != 2 || moves.Items[0].Reason != "spread the topic" || sum != halfCopied {
 		t.Fatalf("%+v %+v", moves, sum)
 	}
 	s.slow[4] = false
