@@ -58,6 +58,10 @@ func TestLink(t *testing.T) {
 		testLink(source, target, "--source-config="+filepath.Base(file), 1)
 		target.wantNowhere(passwordOf(linkUser))
 	})
+	t.Run("3.9", func(t *testing.T) {
+		source := startSite(t, 3, bothSites, sourceDefaults, withKafka(t, "3.9.1"))
+		testLink(source, startSite(t, 3, bothSites), "--source="+source.addr, 1)
+	})
 	t.Run("2.8", func(t *testing.T) {
 		source := startSite(t, 3, bothSites, sourceDefaults, withKafka(t, "2.8.2"),
 			withSettings(map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}))

@@ -9,7 +9,7 @@
 #   interop/run.sh --part migration         a running Kafka 4.4 cluster becomes kserver
 #   interop/run.sh --part migration-rest    the same for other releases and layouts, and with wrong steps
 #   interop/run.sh --part link              a cluster link mirrors Kafka 4.4, and real clients move to the mirrors
-#   interop/run.sh --part link-rest         links from Kafka 2.8 on ZooKeeper and from kserver
+#   interop/run.sh --part link-rest         links from Kafka 3.9, from 2.8 on ZooKeeper and from kserver
 #   interop/run.sh --backends io_uring,epoll all but those and tiered storage, on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
 #   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
@@ -24,13 +24,13 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The tests of groups, transactions and logins by real clients.
 clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
 # The tests that do not depend on the I/O back-end: administration, files, and clusters with brokers of Kafka.
-once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|SecretsChange|SelfOperation|StreamsStaticMember|StreamsThroughCrashes|Tool|Upgrade)'
+once='^Test(Adopt|AmongKafka|CommandsOnKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|SecretsChange|SelfOperation|StreamsStaticMember|StreamsThroughCrashes|Tool|Upgrade)'
 # The migrations from Kafka, which run alone, and the one of them that the step migration runs.
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
 # The tests of cluster links, which also run alone, and those of them that the step link leaves to link-rest.
 links='^TestLink|^TestUpgradeOfALink'
-other_links='^TestLink$/^(2.8|kserver)$'
+other_links='^TestLink$/^(3.9|2.8|kserver)$'
 # The upgrades that every change must pass.
 read -r last_release _ < <(tail -n 1 "$here/../release/releases.txt")
 last_upgrade="^TestUpgrade\$/^$last_release\$"
