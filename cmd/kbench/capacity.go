@@ -9,13 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"kserver/cmd/kbench/internal/capacity"
-	"kserver/cmd/kbench/internal/pace"
 	"kserver/cmd/kbench/internal/report"
-	"kserver/internal/machine"
 )
-
-// quotaWindow is how long a broker remembers the bytes that count against a quota, by Kafka's defaults.
-const quotaWindow = 11 * time.Second
 
 // capacityOptions holds the options of the search, and the workload whose rate it varies.
 type capacityOptions struct {
@@ -40,7 +35,7 @@ func (o *capacityOptions) register(f *pflag.FlagSet) {
 func newCapacityCommand() *cobra.Command {
 	o := new(capacityOptions)
 	cmd := &cobra.Command{
-		Use:   "capacity",
+		Use:   "capacity [RECORDED.scenario]",
 		Short: "Find the highest rate that a cluster sustains within a latency bound",
 		Long: `Find the highest rate that a cluster sustains within a latency bound, and without a growing backlog.
 
@@ -51,11 +46,22 @@ latency against rate, says what limited the rate (a quota, the cluster, or kbenc
 The producers are doubled for as long as that raises the rate, unless --producers fixes their number.
 
 The search overloads the cluster for some seconds, and writes several minutes' worth of records; --max-rate limits both.
-Its topic is deleted afterwards, unless --topic names one. With --consumers 0, it measures only the producers.`,
+Its topic is deleted afterwards, unless --topic names one. With --consumers 0, it measures only the producers.
+
+With a file of kbench record, the search multiplies all its rates, beginning at --scale, and names the highest factor.
+With --hosts, the load comes from other machines.`,
 		Example: `  kbench capacity -b kafka-1:9092 --p99 20ms
+  kbench capacity -b kafka-1:9092 shop.scenario --hosts load-1,load-2
   kbench capacity -b kafka-1:9093 --command-config client.properties --events --codec zstd --keys 10000 --report capacity.html`,
-		Args: usageArgs(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return o.search(cmd) },
+		Args: usageArgs(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && workerOf(cmd) == nil { // a worker has got the file as flags
+				if err := o.useScenario(args[0]); err != nil {
+					return err
+				}
+			}
+			return o.search(cmd)
+		},
 	}
 	f := cmd.Flags()
 	o.register(f)
@@ -86,49 +92,69 @@ func (o *capacityOptions) search(cmd *cobra.Command) error {
 	given := givenFlags(f)
 	o.lowerLinger()
 	o.common.temporaryByDefault()
-	whole, po, err := o.open(cmd, &c)
+	po, err := o.validate(&c)
 	if err != nil {
 		return err
 	}
-	defer whole.target.close()
+	var runner stepRunner
+	if len(o.common.remote.hosts) > 0 {
+		runner, err = o.stepsOnHosts(cmd)
+	} else {
+		runner, err = o.stepsHere(cmd, po)
+	}
+	if err != nil {
+		return err
+	}
+	defer runner.close()
+	if w := workerOf(cmd); w != nil {
+		return w.serveSteps(cmd.Context(), runner)
+	}
+	result, err := o.find(cmd, runner, given)
+	if result == nil {
+		return err
+	}
+	return errors.Join(err, o.common.write(cmd.OutOrStdout(), result))
+}
 
-	runs := &steps{capacityOptions: o, whole: whole, recordSize: po.RecordSize, results: make(map[*report.Step]*report.Result)}
+// find runs the search. The result is nil if that has failed before it had one.
+func (o *capacityOptions) find(cmd *cobra.Command, runner stepRunner, given map[string]string) (*report.Result, error) {
+	l := runner.describe()
+	runs := &steps{capacityOptions: o, cmd: cmd, runner: runner, results: make(map[*report.Step]*report.Result)}
 	search := capacity.Search{
-		Start: po.Rate, Max: o.maxRate.records(po.RecordSize), Precision: o.precision / 100, Try: runs.try,
-		Bound: o.p99, OwnWait: o.ownWait(), Cores: machine.Cores(), Local: whole.result.Endpoint.Local(), Producers: o.produce.producers,
-		FixedProducers: f.Changed("producers"), MaxProducers: min(maxWorkers, maxConnections/o.produce.connections) / o.common.topics,
+		Start: l.Start, Max: o.maxRate.records(int(l.RecordSize)), Precision: o.precision / 100, Try: runs.try,
+		Bound: o.p99, OwnWait: o.ownWait(), Cores: l.Cores, Local: l.Result.Endpoint.Local(), Producers: l.Producers,
+		FixedProducers: cmd.Flags().Changed("producers"), MaxProducers: l.MaxProducers, Buffered: l.Buffered,
 	}
 	if search.Start == 0 {
-		search.Start = min(1000, max(1, 1e6/float64(max(po.RecordSize, 1))))
-	}
-	if !o.common.raw() {
-		search.Buffered = o.produce.buffered * o.common.topics
-	}
-	if n := len(o.common.cpus); n > 0 {
-		search.Cores = min(search.Cores, n)
+		search.Start = min(1000, max(1, 1e6/max(l.RecordSize, 1)))
 	}
 	found, best, err := search.Run()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	found.P99Bound = o.p99
-	if best != nil {
-		whole.result = runs.results[best]
-		found.Confirm = o.confirmation(given, best, whole.result.Endpoint.Partitions)
-	} else {
+	result := runs.results[best]
+	switch {
+	case best == nil:
 		err = fmt.Errorf("no rate was sustained with a p99 within %v", o.p99)
 		first := runs.results[found.Steps[0]]
-		whole.result.Producer, whole.result.Workload = first.Producer, first.Workload
-		whole.result.WithholdFigures(err)
-		whole.result.Overloaded = true
+		result = l.Result
+		result.Producer, result.Workload = first.Producer, first.Workload
+		result.WithholdFigures(err)
+		result.Overloaded = true
+	case o.replay.traffic != nil:
+		found.Times = best.Rate / o.replay.traffic.Totals().Rate
+		found.Confirm = o.trafficConfirmation(given, found.Times)
+	default:
+		found.Confirm = o.confirmation(given, best, result.Endpoint.Partitions)
 	}
-	whole.result.Capacity = found
-	return errors.Join(err, whole.publish())
+	result.Capacity = found
+	return result, err
 }
 
 // lowerLinger keeps the default linger from using up the bound of the latency.
 func (o *capacityOptions) lowerLinger() {
-	if o.common.raw() || o.common.flags.Changed("linger") || o.produce.linger < o.p99/2 {
+	if o.common.raw() || len(o.replay.lines) > 0 || o.common.flags.Changed("linger") || o.produce.linger < o.p99/2 {
 		return
 	}
 	usual := o.produce.linger
@@ -139,67 +165,11 @@ func (o *capacityOptions) lowerLinger() {
 
 // ownWait returns how long the settings of the clients may hold a record back.
 func (o *capacityOptions) ownWait() (wait time.Duration) {
-	if !o.common.raw() {
+	if !o.common.raw() && o.replay.traffic == nil {
 		wait = o.produce.linger
 	}
 	if o.consume.consumers > 0 && o.consume.minBytes > 1 {
 		wait += o.consume.maxWait
 	}
 	return wait
-}
-
-// steps runs the steps of a search.
-type steps struct {
-	*capacityOptions
-	whole      *session
-	recordSize int
-	results    map[*report.Step]*report.Result
-	restUntil  int64 // the next step waits until then
-}
-
-// try runs the workload at the step's rate, and fills in the rest of the step.
-func (r *steps) try(step *report.Step) error {
-	o := r.workload
-	o.produce.rate, o.produce.producers = rateFlag{perSecond: step.Rate}, step.Producers
-	if !step.Long {
-		o.common.duration = min(r.step, o.common.duration)
-	}
-	burst := min(quotaWindow, r.common.duration)
-	if step.PastBurst {
-		o.common.warmUp, r.restUntil = max(o.common.warmUp, burst), 0
-	}
-	s := r.whole.again(&o.common)
-	if err := pace.SleepUntil(s.cmd.Context(), r.restUntil); err != nil {
-		return err
-	}
-	err := o.measure(s)
-	result := s.result
-	// The search needs these also if the step has failed, and its result then loses its figures.
-	step.ClientCores, step.BusyPercent = result.Client.Cores, result.BusyPercent
-	step.Lateness, step.CPUQuota = result.Lateness, result.CPUQuota
-	err = s.complete(err)
-	if errors.Is(err, errInterrupted) {
-		return fmt.Errorf("the search has no result yet: %w", s.cmd.Context().Err())
-	} else if err != nil && !errors.Is(err, errBehind) && !errors.Is(err, errStalled) {
-		return err
-	}
-	r.results[step] = result
-	step.BytesPerSecond, step.Seconds = step.Rate*float64(r.recordSize), o.common.duration.Seconds()
-	step.Achieved, step.Throttled = float64(result.Produce.Records)/step.Seconds, result.Throttled != nil
-	step.P50, step.P99 = result.Produce.Latency.P50, result.Produce.Latency.P99
-	step.Behind = err != nil || !held(result.Produce.Records, result.Produce.Latency)
-	produced := s.produced.Counts()
-	producersHeld := produced.Failed+produced.Unsent == 0 && held(produced.Records, s.produced.Latency.Total())
-	if e2e := result.EndToEnd; e2e != nil {
-		step.P50, step.P99 = max(step.P50, e2e.P50), max(step.P99, e2e.P99)
-		step.Achieved = min(step.Achieved, float64(result.Consume.Records/o.copies())/step.Seconds)
-		step.Behind = step.Behind || !held(result.Consume.Records, *e2e)
-		step.OnlyConsumers = step.Behind && producersHeld
-	}
-	step.Sustained = !step.Behind && step.P99 <= r.p99
-	if step.Throttled { // or the excess of this step would count against the next
-		r.restUntil = pace.Now() + int64(burst)
-	}
-	fmt.Fprintln(s.cmd.ErrOrStderr(), step.Progress())
-	return nil
 }

@@ -67,6 +67,7 @@ func runCompact(cmd *cobra.Command, common *commonOptions, o *compactOptions) er
 	var c check
 	common.temporary = true
 	common.validate(&c)
+	c.refuse(cmd.Flags(), "this command runs on one host", "hosts")
 	c.rule(o.keys >= 1 && o.keys <= o.records/2, "--keys must be at least 1, and at most half of --records")
 	c.rule(o.recordSize >= 1 && o.recordSize <= compactBatchBytes/2, "--record-size must be 1 to %d", compactBatchBytes/2)
 	c.rule(o.records <= compactSegmentBytes/(int(o.recordSize)+compactRecordOverhead), "--records of this size must fit into 1 GiB")

@@ -46,8 +46,9 @@ func newCompareCommand() *cobra.Command {
 		Long: `Run the same workloads on two or more systems, and say which is better.
 
 Without a SCENARIO, the command runs a built-in set, which takes eight minutes or more for two systems. Its topics begin with
-kbench-, and are deleted afterwards, also after Ctrl-C. A SCENARIO is a name from "kbench scenarios", a .scenario file, or a
-.yaml workload of the OpenMessaging benchmark. The topics of a .scenario file are deleted only if the file says so.
+kbench-, and are deleted afterwards, also after Ctrl-C. A SCENARIO is a name from "kbench scenarios", a .scenario file such as
+kbench record writes, or a .yaml workload of the OpenMessaging benchmark.
+The topics of a .scenario file are deleted only if the file says so.
 
 Every round runs each system once, so a slow phase of the machine affects all systems. An unmeasured first round reads back and
 verifies its records where the workload allows that. Each system is then warmed up until its figures stop improving; one that
@@ -58,7 +59,8 @@ A system counts as better only if the whole 95 % confidence interval of the rati
 results) and results.json (all runs). Results of other scenarios in that directory are kept.
 
 For a broker on this machine, NAME=HOST:PORT,PID also measures its CPU and memory. NAME=HOST:PORT,PID,DIR allows scenarios
-that evict its log from the page cache. --systems names a JSON file with more details of each system.`,
+that evict its log from the page cache. For brokers on other hosts, NAME=HOST:PORT,HOST:PID,HOST:PID reads the sum
+through ssh. --hosts runs the load on other hosts. --systems names a JSON file with more details of each system.`,
 		Example: `  kbench compare kserver-1:9092 kafka-1:9092
   kbench compare new=kserver-1:9093 old=kafka-1:9093 --command-config new.properties --command-config old.properties --out results
   kbench compare new=kserver-1:9092 old=kafka-1:9092 --topic-config flush.messages=1 --rounds 10 latency mine.scenario`,
@@ -155,6 +157,9 @@ func (o *compareOptions) plan(cmd *cobra.Command, args []string) (plans []*compa
 	if len(scenarios) == 0 {
 		scenarios = scenario.Usual()
 	}
+	if cmd.Flags().Changed("scale") && slices.ContainsFunc(scenarios, func(s *scenario.Scenario) bool { return len(s.Traffic) == 0 }) {
+		return nil, errors.New("--scale needs scenarios with recorded traffic")
+	}
 	if f := cmd.Flags(); !slices.ContainsFunc(args, isScenarioFile) {
 		if o.limits = o.limits && f.Changed("limits"); !f.Changed("rounds") {
 			o.rounds = 5
@@ -192,7 +197,7 @@ func withCluster(ctx context.Context, s *comparison.System, use func(*connection
 }
 
 func deleteTopics(s *comparison.System, topics []string) {
-	if err := withCluster(context.Background(), s, func(c *connection) { c.deleteTopics(topics...) }); err != nil {
+	if err := withCluster(context.Background(), s, func(c *connection) { c.deleteFamily(topics[0]) }); err != nil {
 		fmt.Fprintf(os.Stderr, "%s%s: %v\n", report.LeftBehind, strings.Join(topics, ", "), err)
 	}
 }

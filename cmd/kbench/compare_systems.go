@@ -33,6 +33,8 @@ func (o *systemOptions) register(f *pflag.FlagSet) {
 	new(connflags.Flags).Register(all, nil, nil)
 	all.Int("replication-factor", -1, "replication factor of the topics, -1 for each cluster's default")
 	all.StringArray("topic-config", nil, "configuration of the topics, `key=value`; flush.messages=1 makes every system sync")
+	all.Float64("scale", 1, scaleUsage)
+	new(remoteOptions).registerHosts(all)
 	o.shared = pflag.NewFlagSet("", pflag.ContinueOnError)
 	all.VisitAll(func(flag *pflag.Flag) {
 		if flag.Name != "bootstrap-server" && flag.Name != "command-config" && flag.Name != "profile" {
@@ -108,16 +110,10 @@ func (o *systemOptions) args(file string) (args []string) {
 		args = append(args, "--command-config="+file)
 	}
 	o.shared.VisitAll(func(flag *pflag.Flag) {
-		security := !slices.Contains([]string{"timeout", "replication-factor", "topic-config"}, flag.Name)
-		if !flag.Changed || security && file != "" && strings.Contains(o.configs[0], "=") {
-			return
-		}
-		values := []string{flag.Value.String()}
-		if list, ok := flag.Value.(pflag.SliceValue); ok {
-			values = list.GetSlice()
-		}
-		for _, value := range values {
-			args = append(args, "--"+flag.Name+"="+value)
+		security := !slices.Contains(append([]string{"timeout", "replication-factor", "topic-config", "scale"}, hostFlags...), flag.Name)
+		replaced := security && file != "" && strings.Contains(o.configs[0], "=")
+		if flag.Changed && !replaced {
+			args = append(args, flagArgs(flag)...)
 		}
 	})
 	return args

@@ -7,10 +7,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"kserver/client/command"
 	"kserver/cmd/kbench/internal/report"
+	"kserver/cmd/kbench/scenario"
 )
 
 // confirmation returns the command line that runs the workload of a search once more, at the rate of the step that is its result.
@@ -36,7 +38,24 @@ func (o *capacityOptions) confirmation(given map[string]string, best *report.Ste
 	if !o.common.raw() {
 		given["linger"] = o.produce.linger.String()
 	}
-	words := []string{"kbench", single.Name()}
+	return commandLine(single, given)
+}
+
+// trafficConfirmation is confirmation for recorded traffic. It returns "" if that has not come from a file.
+func (o *capacityOptions) trafficConfirmation(given map[string]string, times float64) string {
+	if o.replay.file == "" {
+		return ""
+	}
+	for _, name := range append([]string{scenario.TrafficFlag}, searchFlags...) {
+		delete(given, name)
+	}
+	given["scale"], given["duration"] = strconv.FormatFloat(times, 'g', 3, 64), o.common.duration.String()
+	return commandLine(newRunCommand(), given, command.Quote(o.replay.file))
+}
+
+// commandLine returns a command with those of the given flags that it has.
+func commandLine(single *cobra.Command, given map[string]string, args ...string) string {
+	words := append([]string{"kbench", single.Name()}, args...)
 	single.Flags().VisitAll(func(flag *pflag.Flag) {
 		switch value, set := given[flag.Name]; {
 		case !set || slices.Contains([]string{"json", "report"}, flag.Name): // it must not overwrite the result of the search
@@ -54,12 +73,6 @@ func (o *capacityOptions) confirmation(given map[string]string, best *report.Ste
 // givenFlags returns the flags that are set, with values that a command line can take.
 func givenFlags(f *pflag.FlagSet) map[string]string {
 	given := map[string]string{}
-	f.Visit(func(flag *pflag.Flag) {
-		value := flag.Value.String()
-		if kind := flag.Value.Type(); strings.HasSuffix(kind, "Slice") || kind == "stringToString" {
-			value = value[1 : len(value)-1] // pflag puts these in brackets
-		}
-		given[flag.Name] = value
-	})
+	f.Visit(func(flag *pflag.Flag) { given[flag.Name] = flagText(flag) })
 	return given
 }

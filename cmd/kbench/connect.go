@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,12 +91,35 @@ func (c *connection) describe(ctx context.Context, e *report.Endpoint) error {
 	return nil
 }
 
+// deleteFamily deletes a temporary topic, and those whose names begin with its name and a hyphen. That name must have a random part.
+func (c *connection) deleteFamily(name string) {
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest() // kadm would answer from its cache
+	resp, err := req.RequestWith(ctx, c.client)
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "%s%s*: %v\n", report.LeftBehind, name, err)
+		return
+	}
+	var names []string
+	for _, t := range resp.Topics {
+		if t.Topic != nil && strings.HasPrefix(*t.Topic+"-", name+"-") {
+			names = append(names, *t.Topic)
+		}
+	}
+	c.deleteTopics(names...)
+}
+
 // deleteTopics deletes temporary topics, also after an interruption. A topic that cannot be deleted does
 // not invalidate the result, so that is only a warning.
 func (c *connection) deleteTopics(names ...string) {
-	if len(names) == 0 {
-		return
+	const topicsAtOnce = 200
+	for chunk := range slices.Chunk(names, topicsAtOnce) {
+		c.deleteAtOnce(chunk)
 	}
+}
+
+func (c *connection) deleteAtOnce(names []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
 	deleted, err := c.admin.DeleteTopics(ctx, names...)

@@ -52,6 +52,9 @@ With --verify, every record is read once and verified. Missing records at the en
 			if o.AtEnd != load.AtEndWait && !cmd.Flags().Changed("partitions") {
 				common.partitions = 0 // a new topic would have nothing to read
 			}
+			if len(common.remote.hosts) > 0 {
+				return runOnHosts(cmd, common, nil)
+			}
 			return runConsume(cmd, common, o)
 		},
 	}

@@ -2,8 +2,9 @@
 //
 //	kbench capacity   finds the highest rate that a cluster sustains within a latency bound
 //	kbench compare    runs scenarios on two or more systems
+//	kbench record     describes the traffic of a running cluster as a scenario
 //	kbench scenarios  lists and prints the built-in scenarios
-//	kbench run        runs a workload file of the OpenMessaging benchmark
+//	kbench run        runs recorded traffic, or a workload file of the OpenMessaging benchmark
 //	kbench report     shows and merges stored results
 //	kbench produce    produces records
 //	kbench consume    consumes the records of a topic
@@ -20,13 +21,15 @@
 // makes it a closed loop.
 //
 // Packages: wire (raw client), integrity (record verification), process (resource usage), scenario
-// (scenario files), and under internal: pace (schedules), load (producers and consumers), members
+// (scenario files), traffic (recorded traffic), and under internal: pace (schedules), load (producers and consumers), members
 // (group members), latency (histograms), limits (the machine), floor (the baseline), report
-// (results), chart (plots), capacity (the search), openmessaging (workload files) and comparison.
-// Kbench shares the connection flags with kserver's commands, and uses no package of the broker.
+// (results), chart (plots), capacity (the search), openmessaging (workload files), record (the
+// recorder), remote (processes on other hosts) and comparison. Kbench shares the connection flags with
+// kserver's commands. Of the broker it uses only the decoder of record batches, for the recorder.
 //
 // A session (session.go) is one run on a target (target.go). judge.go alone decides whether its
-// figures can be trusted.
+// figures can be trusted. With --hosts, a crew (hosts.go) divides a run among workers (worker.go),
+// which each run a session.
 //
 // Exit codes: 0 success; 1 the run or some records failed; 2 invalid usage; 3 the integrity check
 // found a fault; 130 interrupted, after printing the partial result.

@@ -128,6 +128,27 @@ func setDefaults(f *pflag.FlagSet, defaults map[string]string) {
 	}
 }
 
+// flagText returns the value of a flag as a command line can take it.
+func flagText(flag *pflag.Flag) string {
+	value := flag.Value.String()
+	if kind := flag.Value.Type(); strings.HasSuffix(kind, "Slice") || kind == "stringToString" {
+		return value[1 : len(value)-1] // pflag puts these in brackets
+	}
+	return value
+}
+
+// flagArgs returns the arguments that give a flag its value.
+func flagArgs(flag *pflag.Flag) (args []string) {
+	values := []string{flagText(flag)}
+	if list, ok := flag.Value.(pflag.SliceValue); ok {
+		values = list.GetSlice()
+	}
+	for _, value := range values {
+		args = append(args, "--"+flag.Name+"="+value)
+	}
+	return args
+}
+
 // refuse reports those of the named flags that are set.
 func (c *check) refuse(f *pflag.FlagSet, why string, names ...string) {
 	for _, name := range names {

@@ -88,3 +88,12 @@ func plainConsumers(common *commonOptions, o *load.ConsumeOptions) clients {
 	}
 	return clients{workers, func(ctx context.Context, m *load.Meter) error { return consume(ctx, o, m) }, nil}
 }
+
+// joinGroups returns consumers that form a group under each name.
+func joinGroups(ctx context.Context, o *load.ConsumeOptions, names []string) (clients, error) {
+	g, err := load.JoinGroups(ctx, o, names)
+	if err != nil {
+		return clients{}, err
+	}
+	return clients{len(names) * o.Consumers, g.Run, g.Close}, nil
+}

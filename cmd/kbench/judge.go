@@ -57,6 +57,7 @@ func (s *session) judge(err error) error {
 		r.Warn("rate missed: the cluster acknowledged %.0f %% of the records per second that were asked for", 100*p.RecordsPerSecond/p.TargetRate)
 	}
 	r.WarnOfFewSamples()
+	r.WarnOfOtherTraffic()
 	return err
 }
 

@@ -84,7 +84,8 @@ func newRootCommand() *cobra.Command {
 		Long: `Measure any Kafka cluster: throughput, latency, cost and integrity.
 
   kbench capacity -b HOST:PORT --p99 20ms    what does this cluster sustain?
-  kbench compare HOST:PORT HOST:PORT         which of these two is faster?`,
+  kbench compare HOST:PORT HOST:PORT         which of these two is faster?
+  kbench record -b HOST:PORT                 describe this cluster's traffic, for those two`,
 		Version:       report.Version(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -95,8 +96,10 @@ func newRootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
 	addGroup(root, "Commands that answer a question:", newCapacityCommand(), newCompareCommand())
 	addGroup(root, "Commands that run one workload:", newE2ECommand(), newProduceCommand(), newConsumeCommand(), newRunCommand())
-	addGroup(root, "Commands for scenarios, data and results:", newScenariosCommand(), newReportCommand(), newEventsCommand())
+	addGroup(root, "Commands for scenarios, data and results:", newRecordCommand(), newScenariosCommand(), newReportCommand(),
+		newEventsCommand())
 	addGroup(root, "Commands for developers of brokers:", newRebalanceCommand(), newCompactCommand(), newLimitsCommand(), newFloorCommand())
+	root.AddCommand(newWorkerCommand())
 	return root
 }
 

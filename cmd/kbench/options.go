@@ -61,13 +61,22 @@ type commonOptions struct {
 	limitsTime  time.Duration
 	verify      bool
 	manifest    string
+	remote      remoteOptions
+	sets        []topicSet // the topics of recorded traffic; see topicSets
+}
+
+// registerConnection registers only the flags that connect needs.
+func (o *commonOptions) registerConnection(f *pflag.FlagSet) {
+	o.flags = f
+	o.Register(f, os.Environ(), func() io.Writer { return os.Stderr })
+	f.StringVar(&o.clientID, "client-id", "kbench", "client id in every request")
 }
 
 func (o *commonOptions) register(f *pflag.FlagSet) {
-	o.flags, o.topics = f, 1
-	o.Register(f, os.Environ(), func() io.Writer { return os.Stderr })
+	o.topics = 1
+	o.registerConnection(f)
 	o.outputs.register(f)
-	f.StringVar(&o.clientID, "client-id", "kbench", "client id in every request")
+	o.remote.register(f)
 	f.StringVarP(&o.topic, "topic", "t", "kbench", "topic; created when it does not exist")
 	f.BoolVar(&o.temporary, "temporary-topic", false, "use a new topic, named --topic plus a random suffix, and delete it after the run")
 	f.IntVarP(&o.partitions, "partitions", "p", 1, "partitions of a new topic; if given, an existing one must have as many; 0 creates no topic")
@@ -223,6 +232,7 @@ func (o *commonOptions) temporaryByDefault() {
 func (o *commonOptions) validate(c *check) {
 	o.validateConnection(c)
 	o.outputs.validate(c)
+	o.remote.validate(c, o.flags)
 	o.warnOfClientSettings()
 	c.rule(o.topics >= 1 && o.topics <= maxWorkers, "--topics must be 1 to %d", maxWorkers)
 	c.rule(o.topics == 1 || !o.verify && o.manifest == "", "--verify and --manifest need a single topic")

@@ -56,6 +56,9 @@ func runProduce(cmd *cobra.Command, common *commonOptions, produce *produceOptio
 	if err := c.err(); err != nil {
 		return err
 	}
+	if len(common.remote.hosts) > 0 {
+		return runOnHosts(cmd, common, nil)
+	}
 	produce.warnOfIgnoredFlags(common, o)
 	s, err := begin(cmd, common)
 	if err != nil {

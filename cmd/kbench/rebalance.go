@@ -80,6 +80,7 @@ func (o *rebalanceOptions) validate(c *check, common *commonOptions) {
 func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions) error {
 	var c check
 	common.validate(&c)
+	c.refuse(cmd.Flags(), "this command runs on one host", "hosts")
 	o.validate(&c, common)
 	if err := c.err(); err != nil {
 		return err

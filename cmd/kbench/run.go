@@ -2,36 +2,37 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"kserver/cmd/kbench/internal/openmessaging"
+	"kserver/cmd/kbench/scenario"
 )
 
 func newRunCommand() *cobra.Command {
 	o := new(capacityOptions)
 	cmd := &cobra.Command{
-		Use:   "run WORKLOAD.yaml",
-		Short: "Run a workload file of the OpenMessaging benchmark",
-		Long: `Run a workload file of the OpenMessaging benchmark on temporary topics.
+		Use:   "run WORKLOAD.yaml | RECORDED.scenario",
+		Short: "Run recorded traffic, or a workload file of the OpenMessaging benchmark",
+		Long: `Run recorded traffic, or a workload file of the OpenMessaging benchmark, on temporary topics.
 
-The fields of the file become flags, and flags on the command line override them. The command first names every field that it
-cannot honour. With a producerRate, it measures as kbench e2e does; without one, it searches as kbench capacity does.
-A producerRate of 10000000 or more means as fast as possible.
+A file of kbench record runs with all its topics at once, at --scale times its rates. The result says how close the load came to it.
+
+The fields of an OpenMessaging file become flags, and flags on the command line override them. The command first names every
+field that it cannot honour. With a producerRate, it measures as kbench e2e does; without one, it searches as kbench
+capacity does. A producerRate of 10000000 or more means as fast as possible.
 Driver files are not read: give their settings as flags, such as --acks, --linger, --batch-size and --replication-factor.`,
-		Example: `  kbench run -b kafka-1:9092 1-topic-16-partitions-1kb.yaml --replication-factor 3 --linger 1ms
+		Example: `  kbench run -b kafka-1:9092 shop.scenario --scale 0.5 -d 1m
+  kbench run -b kafka-1:9092 1-topic-16-partitions-1kb.yaml --replication-factor 3 --linger 1ms
   kbench run -b kafka-1:9092 backlog-1-topic-16-partitions-1kb.yaml --backlog 1GiB -d 1m --report backlog.html`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ownRate := cmd.Flags().Changed("rate")
-			w, err := openmessaging.Read(args[0])
-			if err == nil {
-				err = o.applyFile(cmd, args[0], w)
-			}
+			searches, err := o.useFile(cmd, args[0])
 			if err != nil {
-				return fmt.Errorf("%w: %w", errUsage, err)
+				return err
 			}
-			if o.produce.rate.perSecond == 0 && (w.Search || ownRate) {
+			if searches {
 				return o.search(cmd)
 			}
 			var c check
@@ -42,6 +43,25 @@ Driver files are not read: give their settings as flags, such as --acks, --linge
 	}
 	o.register(cmd.Flags())
 	return cmd
+}
+
+// useFile takes the workload from a file, and reports whether that asks for a search.
+func (o *capacityOptions) useFile(cmd *cobra.Command, file string) (searches bool, _ error) {
+	if w := workerOf(cmd); w != nil { // the file has become its flags
+		return w.job.Search, nil
+	}
+	if filepath.Ext(file) == scenario.Extension {
+		return false, o.useScenario(file)
+	}
+	ownRate := cmd.Flags().Changed("rate")
+	w, err := openmessaging.Read(file)
+	if err == nil {
+		err = o.applyFile(cmd, file, w)
+	}
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", errUsage, err)
+	}
+	return o.produce.rate.perSecond == 0 && (w.Search || ownRate), nil
 }
 
 // applyFile sets the flags that the file defines and the command line does not.

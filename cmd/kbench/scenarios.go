@@ -12,6 +12,7 @@ import (
 	"kserver/cmd/kbench/internal/comparison"
 	"kserver/cmd/kbench/internal/openmessaging"
 	"kserver/cmd/kbench/scenario"
+	"kserver/cmd/kbench/traffic"
 )
 
 func newScenariosCommand() *cobra.Command {
@@ -20,7 +21,7 @@ func newScenariosCommand() *cobra.Command {
 		Short: "List the built-in scenarios of kbench compare, or print one",
 		Long: `List the built-in scenarios of kbench compare, or print one as a starting point for your own.
 
-` + scenario.Syntax + "\n\nFIGURE is one of:" + comparison.FigureNames(),
+` + scenario.Syntax + "\n\n" + traffic.Syntax + "\n\nFIGURE is one of:" + comparison.FigureNames(),
 		Example: `  kbench scenarios
   kbench scenarios latency > mine.scenario`,
 		Args: usageArgs(cobra.MaximumNArgs(1)),

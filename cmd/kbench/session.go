@@ -62,7 +62,14 @@ func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
+	if t.remoteBrokers, err = o.remote.watchBrokers(cmd.Context()); err != nil {
+		t.close()
+		return nil, err
+	}
 	s.target, s.result.Endpoint = t, t.endpoint
+	if t.fewerReplicas {
+		s.result.Warn("fewer replicas: the recorded topics have more than this cluster's %d broker(s)", t.endpoint.Brokers)
+	}
 	if have := t.endpoint.Replicas; o.replication > 0 && have != o.replication {
 		s.result.Warn("setting not applied: the topic exists with %d replica(s), and --replication-factor is for a new one", have)
 	}
@@ -75,10 +82,15 @@ func (s *session) again(o *commonOptions) *session {
 	return &session{cmd: s.cmd, o: o, target: s.target, incidents: new(load.Incidents), result: &result}
 }
 
-// newWindow returns the window of a run. With --start-at or --start-together, it first waits for the start.
+// newWindow returns the window of a run. With --start-at or --start-together, and in a worker, it first waits for the start.
 func (s *session) newWindow(warmUp, duration time.Duration) (load.Window, error) {
 	if err := s.o.together.await(s.cmd.Context()); err != nil {
 		return load.Window{}, err
+	}
+	if w := workerOf(s.cmd); w != nil {
+		if err := w.awaitStart(s.cmd.Context(), warmUp, duration); err != nil {
+			return load.Window{}, err
+		}
 	}
 	if s.o.startAt.IsZero() {
 		return load.NewWindow(warmUp, duration), nil
@@ -113,6 +125,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	s.window = w
 	live := report.StartLive(os.Stderr, state)
 	costs, lateness := startCosts(s.o.brokerPID, s.result.Endpoint.Local(), w), watchLateness(w)
+	remoteCosts := s.target.remoteBrokers.start(w)
 	var costErr error
 	run := func(ctx context.Context) error {
 		err := f(ctx)
@@ -120,7 +133,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 		if s.end = min(s.stopped, w.End); s.produced != nil && ctx.Err() == nil {
 			s.end = w.End // producers with a rate return after their last record
 		}
-		s.result.Lateness, costErr = lateness(), costs.stop(s.result)
+		s.result.Lateness, costErr = lateness(), errors.Join(costs.stop(s.result), remoteCosts(ctx, s.result))
 		return err
 	}
 	if meters := slices.DeleteFunc([]*load.Meter{s.produced, s.consumed}, func(m *load.Meter) bool { return m == nil }); len(meters) > 0 {
@@ -208,7 +221,13 @@ func (s *session) finish(err error) error {
 	return errors.Join(s.complete(err), s.publish())
 }
 
-func (s *session) publish() error { return s.o.write(s.cmd.OutOrStdout(), s.result) }
+func (s *session) publish() error {
+	if w := workerOf(s.cmd); w != nil {
+		w.result = s.result
+		return nil
+	}
+	return s.o.write(s.cmd.OutOrStdout(), s.result)
+}
 
 // complete derives the remaining figures, and returns the run's error.
 func (s *session) complete(err error) error {

@@ -20,7 +20,11 @@ import (
 )
 
 // setUpTimeout bounds what happens before the load: creating the topics, and waiting for their leaders.
-const setUpTimeout = 60 * time.Second
+// Each partition adds partitionTime.
+const setUpTimeout, partitionTime = 60 * time.Second, 20 * time.Millisecond
+
+// partitionsAtOnce limits the partitions of one request that creates several topics. Kafka refuses 10,000.
+const partitionsAtOnce = 1000
 
 // leaderPoll is the interval between checks of a topic that has no leaders yet.
 const leaderPoll = 50 * time.Millisecond
@@ -33,6 +37,25 @@ type target struct {
 	endpoint report.Endpoint
 
 	temporary, groups []string // close deletes these topics and groups
+	fewerReplicas     bool     // some topics have fewer replicas than their recorded traffic, for lack of brokers
+	remoteBrokers     remoteBrokers
+}
+
+// topicSet describes topics that are created alike.
+type topicSet struct {
+	names                []string
+	partitions, replicas int
+	config               map[string]string
+	// atMost lowers replicas to the number of brokers.
+	atMost bool
+}
+
+// topicSets returns the topics of recorded traffic, or else those of the flags.
+func (o *commonOptions) topicSets() []topicSet {
+	if len(o.sets) > 0 {
+		return o.sets
+	}
+	return []topicSet{{names: scenario.TopicNames(o.topic, o.topics), partitions: o.partitions, replicas: o.replication, config: o.topicConfig}}
 }
 
 // openTarget connects, creates the topics that are absent and checks the others, and waits until all partitions have leaders.
@@ -41,8 +64,11 @@ func openTarget(ctx context.Context, o *commonOptions) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &target{connection: c, topics: scenario.TopicNames(o.topic, o.topics)}
-	limited, cancel := context.WithTimeout(ctx, max(setUpTimeout, o.Timeout))
+	t, timeout := &target{connection: c}, setUpTimeout
+	for _, set := range o.topicSets() {
+		t.topics, timeout = append(t.topics, set.names...), timeout+time.Duration(len(set.names)*set.partitions)*partitionTime
+	}
+	limited, cancel := context.WithTimeout(ctx, max(timeout, o.Timeout))
 	defer cancel()
 	if err := t.open(limited, o); err != nil {
 		t.close()
@@ -56,29 +82,41 @@ func (t *target) open(ctx context.Context, o *commonOptions) error {
 	if err := t.describe(ctx, &t.endpoint); err != nil {
 		return fmt.Errorf("connect to %s: %w", o.Where(), err)
 	}
-	if err := t.create(ctx, o); err != nil {
-		return fmt.Errorf("topic %s: %w", o.topic, client.Cause(err))
+	for _, set := range o.topicSets() {
+		if set.atMost && set.replicas > t.endpoint.Brokers {
+			set.replicas, t.fewerReplicas = t.endpoint.Brokers, true
+		}
+		for names := range slices.Chunk(set.names, max(1, partitionsAtOnce/max(set.partitions, 1))) {
+			if err := t.create(ctx, set, names, o.temporary); err != nil {
+				return fmt.Errorf("topic %s: %w", o.topic, client.Cause(err))
+			}
+		}
 	}
 	if err := t.awaitLeaders(ctx); err != nil {
 		return fmt.Errorf("find the leaders of topic %s: %w", o.topic, err)
 	}
-	for i, name := range t.topics {
-		if have := len(t.leaders[i]); o.flags.Changed("partitions") && o.partitions > 0 && have != o.partitions {
-			return fmt.Errorf("topic %s exists with %d partitions, not %d; leave out --partitions, or give another --topic", name, have, o.partitions)
+	leaders := t.leaders
+	for _, set := range o.topicSets() {
+		for i, name := range set.names {
+			wanted := len(o.sets) > 0 || (o.flags.Changed("partitions") && o.partitions > 0)
+			if have := len(leaders[i]); wanted && have != set.partitions {
+				return fmt.Errorf("topic %s exists with %d partitions, not %d; leave out --partitions, or give another --topic", name, have, set.partitions)
+			}
 		}
+		leaders = leaders[len(set.names):]
 	}
 	t.endpoint.Partitions, t.endpoint.Topics = len(t.leaders[0]), len(t.topics)
 	return t.readConfigs(ctx, o)
 }
 
-// create creates the topics that do not exist.
-func (t *target) create(ctx context.Context, o *commonOptions) error {
-	md, err := t.admin.Metadata(ctx, t.topics...)
+// create creates those of some topics of a set that do not exist.
+func (t *target) create(ctx context.Context, set topicSet, names []string, temporary bool) error {
+	md, err := t.admin.Metadata(ctx, names...)
 	if err != nil {
 		return err
 	}
 	var missing []string
-	for _, name := range t.topics {
+	for _, name := range names {
 		if td, ok := md.Topics[name]; !ok || errors.Is(td.Err, kerr.UnknownTopicOrPartition) {
 			missing = append(missing, name)
 		} else if td.Err != nil && !kerr.IsRetriable(td.Err) {
@@ -88,21 +126,21 @@ func (t *target) create(ctx context.Context, o *commonOptions) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	if o.partitions == 0 {
+	if set.partitions == 0 {
 		return errors.New("the topic does not exist")
 	}
-	configs := make(map[string]*string, len(o.topicConfig))
-	for k, v := range o.topicConfig {
+	configs := make(map[string]*string, len(set.config))
+	for k, v := range set.config {
 		configs[k] = &v
 	}
 	// An interruption waits for the response. Otherwise the deletion could overtake the creation.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), setUpTimeout)
 	defer cancel()
-	created, err := t.admin.CreateTopics(ctx, int32(o.partitions), int16(o.replication), configs, missing...)
+	created, err := t.admin.CreateTopics(ctx, int32(set.partitions), int16(set.replicas), configs, missing...)
 	for _, name := range missing {
 		r := created[name]
 		exists := errors.Is(r.Err, kerr.TopicAlreadyExists) // another process was faster, or the request was repeated
-		if o.temporary && (r.Err == nil || exists || kerr.IsRetriable(r.Err)) {
+		if temporary && (r.Err == nil || exists || kerr.IsRetriable(r.Err)) {
 			t.temporary = append(t.temporary, name) // nobody else has this random name
 		}
 		if !exists {
@@ -267,6 +305,7 @@ func (t *target) offsets(ctx context.Context, list func(context.Context, ...stri
 // close deletes what is temporary, and disconnects.
 func (t *target) close() {
 	defer t.connection.close()
+	t.remoteBrokers.close()
 	t.deleteTopics(t.temporary...)
 	if len(t.groups) > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), t.timeout)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,12 +31,14 @@ type workload struct {
 	consume consumeOptions
 	groups  int
 	backlog largeBytesFlag
+	replay  replayOptions
 }
 
 func (o *workload) register(f *pflag.FlagSet, linger time.Duration, batch int) {
 	o.common.register(f)
 	o.produce.register(f, &o.common, linger, batch)
 	o.consume.register(f)
+	o.replay.register(f)
 	f.IntVar(&o.groups, "groups", 0, "real driver: number of consumer groups of each topic; 0 assigns partitions without a group")
 	f.Var(&o.backlog, "backlog", "pause the consumers until they lag by this much, and measure while they catch up; needs --rate")
 }
@@ -68,21 +71,27 @@ func (o *workload) pause(po *load.ProduceOptions) time.Duration {
 	return time.Duration(min(float64(o.backlog)/growth, unlimited.Seconds()) * float64(time.Second))
 }
 
-// open validates all options, and begins a session. The caller closes its target.
-func (o *workload) open(cmd *cobra.Command, c *check) (*session, *load.ProduceOptions, error) {
+// validate checks all options.
+func (o *workload) validate(c *check) (*load.ProduceOptions, error) {
 	o.common.validate(c)
+	o.validateTraffic(c)
 	po, _ := o.build(c, newRun())
 	if err := c.err(); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	o.produce.warnOfIgnoredFlags(&o.common, po)
-	s, err := begin(cmd, &o.common)
-	return s, po, err
+	return po, nil
 }
 
 // once runs the workload as a whole command.
 func (o *workload) once(cmd *cobra.Command, c *check) error {
-	s, _, err := o.open(cmd, c)
+	if _, err := o.validate(c); err != nil {
+		return err
+	}
+	if len(o.common.remote.hosts) > 0 {
+		return runOnHosts(cmd, &o.common, o.replay.traffic)
+	}
+	s, err := begin(cmd, &o.common)
 	if err != nil {
 		return err
 	}
@@ -97,6 +106,9 @@ func (o *workload) measure(s *session) error {
 	po, co := o.build(&c, run)
 	if err := c.err(); err != nil {
 		return err
+	}
+	if o.replay.traffic != nil {
+		return o.measureTraffic(s, po, co, run)
 	}
 	var checker *integrity.Checker
 	if o.common.verify || o.common.manifest != "" {
@@ -123,9 +135,7 @@ func (o *workload) measure(s *session) error {
 	}
 	s.produced = load.NewMeter(w, producers.workers)
 	if co == nil {
-		err = s.measure(w, liveState("produce", s.produced), func(ctx context.Context) error { return producers.run(ctx, s.produced) })
-		s.result.Produce = s.flow(s.produced, po.Rate)
-		return err
+		return o.produceAndConsume(s, w, &producers, nil, po.Rate, 0, nil)
 	}
 	s.consumed = load.NewMeter(w, consumers.workers)
 	arrivals := load.NewArrivals(run, s.consumed, checker)
@@ -139,34 +149,12 @@ func (o *workload) measure(s *session) error {
 		}
 	}
 	lag := func() int64 { return s.produced.Counts().AllRecords*o.copies() - arrivals.Count() }
-
-	err = s.measure(w, liveState("end to end", s.consumed), func(ctx context.Context) error {
-		consuming, stopConsumers := context.WithCancel(ctx)
-		defer stopConsumers()
-		return load.RunAll(consuming, 3, func(ctx context.Context, part int) error {
-			switch part {
-			case 0: // the consumers run until they are stopped; their own meter counts nothing
-				return consumers.run(ctx, load.NewMeter(load.NewWindow(0, 2*unlimited+o.common.duration), consumers.workers))
-			case 1:
-				s.result.Backlog = o.watchBacklog(ctx, s, po, lag)
-				return nil
-			}
-			if err := producers.run(ctx, s.produced); err != nil {
-				return err
-			}
-			drain(ctx, po.Drain, po.Rate == 0 && !s.o.flags.Changed("drain"), lag)
-			s.missing = max(0, lag())
-			stopConsumers()
-			return nil
-		})
-	})
-	s.result.Produce, s.result.Consume = s.flow(s.produced, po.Rate), s.flow(s.consumed, po.Rate*float64(o.copies()))
-	if o.backlog > 0 {
-		s.result.Consume.TargetRate = 0 // they read as fast as they can
-	}
-	e2e := s.result.Consume.Latency
-	s.result.EndToEnd = &e2e
-	s.result.Consume.Latency, s.result.Consume.Service = latency.Summary{}, nil // the latencies are per record, not per fetch
+	var watching sync.WaitGroup
+	backlogs, stopWatching := context.WithCancel(s.cmd.Context())
+	watching.Go(func() { s.result.Backlog = o.watchBacklog(backlogs, s, w, po, lag) })
+	err = o.produceAndConsume(s, w, &producers, &consumers.fleet, po.Rate, po.Rate*float64(o.copies()), lag)
+	stopWatching()
+	watching.Wait()
 	if checker != nil {
 		manifest, manifestErr := po.Ledger.Manifest(po.Topic, run)
 		err = errors.Join(err, manifestErr, s.writeManifest(manifest))
@@ -178,15 +166,49 @@ func (o *workload) measure(s *session) error {
 	return err
 }
 
+// produceAndConsume runs the clients, and fills in the flows of the result. The rates are those asked for. Without s.consumed it runs
+// only the producers. lag counts the acknowledged records that the consumers lack.
+func (o *workload) produceAndConsume(s *session, w load.Window, producers, consumers *fleet, rate, consumed float64, lag func() int64) error {
+	if s.consumed == nil {
+		err := s.measure(w, liveState("produce", s.produced), func(ctx context.Context) error { return producers.run(ctx, s.produced) })
+		s.result.Produce = s.flow(s.produced, rate)
+		return err
+	}
+	err := s.measure(w, liveState("end to end", s.consumed), func(ctx context.Context) error {
+		consuming, stopConsumers := context.WithCancel(ctx)
+		defer stopConsumers()
+		return load.RunAll(consuming, 2, func(ctx context.Context, part int) error {
+			if part == 0 { // the consumers run until they are stopped; their own meter counts nothing
+				return consumers.run(ctx, load.NewMeter(load.NewWindow(0, 2*unlimited+o.common.duration), consumers.workers))
+			}
+			if err := producers.run(ctx, s.produced); err != nil {
+				return err
+			}
+			drain(ctx, o.produce.drain, rate == 0 && !s.o.flags.Changed("drain"), lag)
+			s.missing = max(0, lag())
+			stopConsumers()
+			return nil
+		})
+	})
+	s.result.Produce, s.result.Consume = s.flow(s.produced, rate), s.flow(s.consumed, consumed)
+	if o.backlog > 0 {
+		s.result.Consume.TargetRate = 0 // they read as fast as they can
+	}
+	e2e := s.result.Consume.Latency
+	s.result.EndToEnd = &e2e
+	s.result.Consume.Latency, s.result.Consume.Service = latency.Summary{}, nil // the latencies are per record, not per fetch
+	return err
+}
+
 // watchBacklog measures how long the consumers take to catch up after their pause. It returns nil without --backlog.
-func (o *workload) watchBacklog(ctx context.Context, s *session, po *load.ProduceOptions, lag func() int64) *report.Backlog {
-	if o.backlog == 0 || pace.SleepUntil(ctx, s.window.From) != nil {
+func (o *workload) watchBacklog(ctx context.Context, s *session, w load.Window, po *load.ProduceOptions, lag func() int64) *report.Backlog {
+	if o.backlog == 0 || pace.SleepUntil(ctx, w.From) != nil {
 		return nil
 	}
 	b := &report.Backlog{Bytes: lag() * int64(po.RecordSize)}
 	usual := int64(po.Rate * float64(o.copies()) * min(caughtUp, o.pause(po)/10).Seconds())
-	if await(ctx, s.window.End, func() bool { return lag() <= usual }) {
-		b.Drained, b.Seconds = true, seconds(pace.Now()-s.window.From)
+	if await(ctx, w.End, func() bool { return lag() <= usual }) {
+		b.Drained, b.Seconds = true, seconds(pace.Now()-w.From)
 		b.BytesPerSecond = float64(s.consumed.Counts().Bytes) / b.Seconds
 	}
 	return b
@@ -250,11 +272,7 @@ func (o *workload) prepareConsumers(s *session, template *load.ConsumeOptions, r
 		if o.groups == 0 {
 			return plainConsumers(&o.common, f.options[i]), nil
 		}
-		g, err := load.JoinGroups(ctx, f.options[i], t.groups[first+i*o.groups:][:o.groups])
-		if err != nil {
-			return clients{}, err
-		}
-		return clients{o.groups * f.options[i].Consumers, g.Run, g.Close}, nil
+		return joinGroups(ctx, f.options[i], t.groups[first+i*o.groups:][:o.groups])
 	}
 	err = t.watchForOutage(s.cmd.Context(), nil, func(ctx context.Context) error { return f.prepare(ctx, len(t.topics), prepare) })
 	return f, err

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"kserver/cmd/kbench/traffic"
 )
 
 // Extension is the file extension of scenarios. The rest of the file name is the scenario's name.
@@ -29,10 +31,12 @@ type Scenario struct {
 	Least   time.Duration // minimum duration of a measured run; 0 for none
 	// Temporary means that the default topic has a new name, and is deleted at the end.
 	Temporary bool
-	Setup     []Command
-	Runs      []Run
-	Shows     []Show
-	Text      string // of the file
+	// Traffic is the recorded traffic that the commands e2e and capacity generate, or empty.
+	Traffic traffic.Traffic
+	Setup   []Command
+	Runs    []Run
+	Shows   []Show
+	Text    string // of the file
 }
 
 // Command is a command's name and its arguments.
@@ -151,6 +155,14 @@ func (s *Scenario) Commands() []Command {
 	return commands
 }
 
+// TrafficFlag is the flag that passes a line of Traffic to a command.
+const TrafficFlag = "traffic"
+
+// Replays reports whether a command generates the scenario's recorded traffic.
+func (s *Scenario) Replays(c Command) bool {
+	return len(s.Traffic) > 0 && (c.Name() == "e2e" || c.Name() == "capacity")
+}
+
 // WithoutTargets returns a copy of the scenario without targets, which are specific to its author's
 // system.
 func (s *Scenario) WithoutTargets() *Scenario {
@@ -242,6 +254,8 @@ func (p *parser) line(line string) error {
 			return fmt.Errorf("least %s: give one duration, such as 30s", rest)
 		}
 		p.s.Least = least
+	case traffic.TopicsLine, traffic.ProducersLine:
+		return p.s.Traffic.Add(strings.Fields(line))
 	case "setup":
 		p.s.Setup = append(p.s.Setup, words)
 	case "run":
@@ -378,6 +392,8 @@ func (p *parser) finish() {
 	rule(s.Title != "", "no title")
 	rule(len(s.Runs) > 0, "no run")
 	rule(len(s.Shows) > 0, "nothing to show")
+	rule(len(s.Traffic) == 0 || s.Traffic.Totals().Rate > 0, "the topics have no producers")
+	rule(len(s.Traffic) == 0 || slices.ContainsFunc(s.Commands(), s.Replays), "the topics need a run of e2e or capacity")
 	rule(!p.evict, "evict must be followed by a run")
 	for i, name := range s.Systems {
 		rule(!slices.Contains(s.Systems[:i], name), "system %s is named twice", name)

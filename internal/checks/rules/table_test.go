@@ -266,6 +266,7 @@ var allowed = []rule{
 		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...", "protocol",
 		"security/clientconfig", "security/providers", "web/...",
 	}},
+	{"cmd/kbench/internal/record", []string{"cmd/kbench/...", "protocol/recordbatch"}},
 	{"cmd/kbench/...", []string{"client", "client/command", "client/connflags", "cmd/kbench/..."}},
 	{"bench/hostile/odd", []string{"protocol/..."}},
 	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testkit", "internal/testkit/testport"}},

@@ -27,7 +27,11 @@ type facts struct {
 	replicas int
 	local    bool
 	broker   report.Cost // the sum of its CPU times
-	stolen   float64     // the highest percentage of a run
+	// replayed holds the recorded traffic of all rounds that have any, and seconds is their time.
+	replayed []report.Replayed
+	rounds   float64
+	seconds  float64
+	stolen   float64 // the highest percentage of a run
 }
 
 // noticeableSteal is the percentage of CPU time from which the hypervisor's share is reported.
@@ -74,8 +78,13 @@ func (f *facts) add(r *report.Result) {
 	if e.Replicas > 0 {
 		f.Replication, f.replicas = e.Replication(), e.Replicas
 	}
-	if r.Producer != nil {
+	if len(r.Replay) > 0 {
+		f.replayed, f.rounds, f.seconds = append(f.replayed, r.Replay...), f.rounds+1, f.seconds+r.MeasuredSeconds
+	}
+	if r.Producer != nil || len(r.Replay) > 0 {
 		f.Durability, f.synced = cmp.Or(f.Durability, r.Acknowledged()), e.Durability
+	}
+	if r.Producer != nil {
 		if text := r.Producer.String(); !slices.Contains(f.Producers, text) {
 			f.Producers = append(f.Producers, text)
 		}
@@ -87,6 +96,9 @@ func (f facts) String() string {
 	parts := append([]string{"an acknowledged record is " + f.Durability, f.Replication}, f.Producers...)
 	if f.Durability == "" {
 		parts[0] = ""
+	}
+	if text := report.DescribeCloseness(f.replayed, f.seconds/max(f.rounds, 1)); text != "" {
+		parts = append(parts, "generated, "+text)
 	}
 	if f.stolen >= noticeableSteal {
 		parts = append(parts, fmt.Sprintf("the hypervisor took up to %.0f %% of the CPU time", f.stolen))

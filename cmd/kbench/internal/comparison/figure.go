@@ -38,6 +38,7 @@ const (
 var figures = []Figure{
 	{"capacity.records", "sustained", "records/s", "capacity.records_per_second", 1, higher},
 	{"capacity.mb", "sustained", "MB/s", "capacity.bytes_per_second", perMB, higher},
+	{"capacity.times", "sustained", "times the recorded traffic", "capacity.times_recorded", 1, higher},
 	{"backlog.mb", "consumed while the backlog drains", "MB/s", "backlog.bytes_per_second", perMB, higher},
 	{"produce.records", "produced", "records/s", "produce.records_per_second", 1, higher},
 	{"produce.mb", "produced", "MB/s", "produce.bytes_per_second", perMB, higher},

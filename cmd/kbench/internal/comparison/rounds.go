@@ -51,7 +51,8 @@ type Options struct {
 	// AwaitRemoval, if set, is called after a run on a temporary topic. It waits until the topic's
 	// files are gone, so that no run pays for removing or syncing them.
 	AwaitRemoval func(dir, topic string)
-	// DeleteTopics deletes the default topics of a temporary scenario, also after a failure or an interruption.
+	// DeleteTopics deletes the default topics of a temporary scenario, also after a failure or an interruption. Recorded traffic
+	// and other hosts add topics whose names begin with the first of those, and a hyphen.
 	DeleteTopics func(s *System, topics []string)
 	// Evict drops the files of a directory from the page cache.
 	Evict func(dir string) error
@@ -361,7 +362,15 @@ func (c *comparison) program(s *System, command scenario.Command, t turn) []stri
 	if s.PID > 0 {
 		words = append(words, "--broker-pid", strconv.Itoa(s.PID))
 	}
-	if t.verify && verifiable(command) {
+	for _, broker := range s.RemoteBrokers {
+		words = append(words, "--remote-broker", broker)
+	}
+	if c.Scenario.Replays(command) {
+		words[slices.Index(words, "raw")] = "real"
+		for _, line := range c.Scenario.Traffic.Args() {
+			words = append(words, "--"+scenario.TrafficFlag, line)
+		}
+	} else if t.verify && verifiable(command) {
 		words = append(words, "--verify")
 	}
 	if t.pass {

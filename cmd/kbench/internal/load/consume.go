@@ -37,6 +37,8 @@ type ConsumeOptions struct {
 	From      map[int32]int64 // first offset per partition
 	To        map[int32]int64 // exclusive end offset per partition, at which AtEnd applies
 	AtEnd     AtEnd
+	// Others holds further topics that a group reads, with their From. They have as many partitions as Topic.
+	Others map[string]map[int32]int64
 
 	// ReadCommitted makes the real driver skip the records of open and aborted transactions.
 	ReadCommitted bool

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -78,18 +80,25 @@ func (g *Groups) denial() error {
 
 func newMember(o *ConsumeOptions, group string) (m *member, err error) {
 	m = new(member)
-	unassign := func(context.Context, *kgo.Client, map[string][]int32) { m.assigned.Store(0) } // the range assignor revokes everything
+	unassign := func(context.Context, *kgo.Client, map[string][]int32) { m.assigned.Store(0) } // the assignors revoke everything
+	from, balancer := map[string]map[int32]int64{o.Topic: o.From}, kgo.RangeBalancer()
+	if len(o.Others) > 0 { // ranges would give the first partition of every topic to one member
+		maps.Copy(from, o.Others)
+		balancer = kgo.RoundRobinBalancer()
+	}
 	m.client, err = o.newClient(
-		kgo.ConsumerGroup(group), kgo.ConsumeTopics(o.Topic), kgo.Balancers(kgo.RangeBalancer()),
+		kgo.ConsumerGroup(group), kgo.ConsumeTopics(slices.Collect(maps.Keys(from))...), kgo.Balancers(balancer),
 		kgo.HeartbeatInterval(groupHeartbeat), kgo.AutoCommitInterval(groupCommit), kgo.MetadataMinAge(groupMetadata),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
-			m.assigned.Store(int64(len(partitions[o.Topic])))
+			m.assigned.Store(int64(len(slices.Concat(slices.Collect(maps.Values(partitions))...))))
 		}),
 		kgo.OnPartitionsRevoked(unassign), kgo.OnPartitionsLost(unassign),
 		kgo.AdjustFetchOffsetsFn(func(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
-			for partition, offset := range offsets[o.Topic] {
-				if offset.EpochOffset().Offset < 0 { // nothing is committed
-					offsets[o.Topic][partition] = kgo.NewOffset().At(o.From[partition])
+			for topic, partitions := range offsets {
+				for partition, offset := range partitions {
+					if offset.EpochOffset().Offset < 0 { // nothing is committed
+						partitions[partition] = kgo.NewOffset().At(from[topic][partition])
+					}
 				}
 			}
 			return offsets, nil
@@ -107,7 +116,7 @@ func (g *Groups) stable() bool {
 		}
 		sum += n
 	}
-	return sum == int64(len(g.members)/g.o.Consumers*len(g.o.Leaders))
+	return sum == int64(len(g.members)/g.o.Consumers*len(g.o.Leaders)*(1+len(g.o.Others)))
 }
 
 // Run consumes until ctx or the meter's window ends. The meter needs a worker for each member.

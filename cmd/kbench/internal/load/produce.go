@@ -48,6 +48,7 @@ type ProduceOptions struct {
 	Incidents       *Incidents
 	Payload         *Payload
 	Ledger          *integrity.Ledger // nil without verification
+	Replay          *Replay           // takes the place of Payload and Keys for recorded traffic; see NewReplay
 
 	// TransactionRecords is how many records a real producer sends in each transaction; 0 is without transactions.
 	TransactionRecords int

@@ -59,6 +59,9 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 		// An idempotent client sets its own limit of in-flight requests.
 		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(o.Pipeline))
 	}
+	if o.Replay != nil {
+		opts = append(opts, kgo.WithHooks(o.Replay))
+	}
 	if o.TransactionRecords > 0 {
 		opts = append(opts, kgo.TransactionalID(fmt.Sprintf("%s-%d", o.TransactionalID, o.TopicIndex*o.Producers+index)),
 			kgo.MetadataMinAge(transactionBackoff))
@@ -91,9 +94,12 @@ func (p *kgoProducer) run(ctx context.Context) (err error) {
 
 	clock := pace.LockThread()
 	defer clock.Release()
-	if p.o.TransactionRecords > 0 {
+	switch {
+	case p.o.Replay != nil:
+		err = p.replay(ctx, drain, clock)
+	case p.o.TransactionRecords > 0:
 		err = p.transact(ctx, drain, clock)
-	} else {
+	default:
 		p.send(ctx, drain, clock)
 		_ = p.client.Flush(drain) // Close fails what is left
 	}
@@ -178,27 +184,35 @@ func (s *places) next() place {
 	return place{s.partition, s.sequences[s.partition] - 1, key}
 }
 
-// produce passes one record to the client, and returns the size of its value.
-func (p *kgoProducer) produce(ctx context.Context, to place, due int64) int {
-	var value []byte
+// buffer returns memory for a value.
+func (p *kgoProducer) buffer() []byte {
 	select {
-	case value = <-p.free:
+	case value := <-p.free:
+		return value
 	default:
-		value = make([]byte, 0, p.o.RecordSize)
+		return make([]byte, 0, p.o.RecordSize)
 	}
-	value = p.o.Payload.Value(value, integrity.Stamp{Producer: uint32(p.index), Partition: to.partition, Sequence: to.seq, Time: due})
+}
+
+// produce passes one record of the payload to the client, and returns the size of its value.
+func (p *kgoProducer) produce(ctx context.Context, to place, due int64) int {
+	value := p.o.Payload.Value(p.buffer(), integrity.Stamp{Producer: uint32(p.index), Partition: to.partition, Sequence: to.seq, Time: due})
 	if p.o.Ledger != nil {
 		if first := p.o.Ledger.Next(ledgerStream(p.index, to.partition), 1); first != to.seq {
 			panic(fmt.Sprintf("load: sequence is %d, but the ledger expects %d", to.seq, first))
 		}
 	}
+	p.submit(ctx, &kgo.Record{Partition: to.partition, Key: to.key, Value: value}, to, due)
+	return len(value)
+}
+
+func (p *kgoProducer) submit(ctx context.Context, r *kgo.Record, to place, due int64) {
 	sent := pace.Now()
 	p.pending.Add(1)
-	p.client.Produce(ctx, &kgo.Record{Partition: to.partition, Key: to.key, Value: value}, func(_ *kgo.Record, err error) {
+	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		defer p.pending.Done()
-		p.answered(to, due, sent, value, err)
+		p.answered(to, due, sent, r.Value, err)
 	})
-	return len(value)
 }
 
 func (p *kgoProducer) answered(to place, due, sent int64, value []byte, err error) {
@@ -218,6 +232,9 @@ func (p *kgoProducer) answered(to place, due, sent int64, value []byte, err erro
 	}
 	if p.o.TransactionRecords == 0 { // else the commit acknowledges it
 		p.ack(to)
+	}
+	if p.o.Replay != nil {
+		p.o.Replay.Acknowledged.Add(1)
 	}
 	p.m.Done(p.index, due, sent, now, 1, int64(len(value)))
 	select {

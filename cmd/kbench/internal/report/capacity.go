@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,8 +27,9 @@ type Capacity struct {
 	RecordsPerSecond float64       `json:"records_per_second,omitzero"`
 	BytesPerSecond   float64       `json:"bytes_per_second,omitzero"`
 	P99              time.Duration `json:"p99_ns,omitzero"`
-	Seconds          float64       `json:"seconds,omitzero"`   // for which the rate was sustained
-	Producers        int           `json:"producers,omitzero"` // of each topic, at the end of the search
+	Seconds          float64       `json:"seconds,omitzero"`        // for which the rate was sustained
+	Producers        int           `json:"producers,omitzero"`      // of each topic, at the end of the search
+	Times            float64       `json:"times_recorded,omitzero"` // the rate in multiples of that of recorded traffic
 	P99Bound         time.Duration `json:"p99_bound_ns"`
 	Limit            string        `json:"limit"`
 	Reason           string        `json:"reason"`            // the limit and its evidence, in words
@@ -92,8 +94,19 @@ func (c *Capacity) Sentence() string {
 	if c.RecordsPerSecond == 0 {
 		return fmt.Sprintf("No rate was sustained with a p99 within %v; the limit is %s.", c.P99Bound, c.Reason)
 	}
-	return fmt.Sprintf("The cluster sustained %s (%s records/s) for %.3g s with a p99 of %s, within the bound of %v; the limit is %s.",
-		Rate(c.BytesPerSecond), Count(c.RecordsPerSecond), c.Seconds, Duration(c.P99), c.P99Bound, c.Reason)
+	rate := fmt.Sprintf("%s (%s records/s)", Rate(c.BytesPerSecond), Count(c.RecordsPerSecond))
+	if c.Times > 0 {
+		rate = fmt.Sprintf("%s times the recorded traffic, or %s,", floorTo2Digits(c.Times), rate)
+	}
+	return fmt.Sprintf("The cluster sustained %s for %.3g s with a p99 of %s, within the bound of %v; the limit is %s.",
+		rate, c.Seconds, Duration(c.P99), c.P99Bound, c.Reason)
+}
+
+// floorTo2Digits formats a positive factor without claiming more than it is.
+func floorTo2Digits(factor float64) string {
+	decimals := max(0, 1-int(math.Floor(math.Log10(factor))))
+	unit := math.Pow10(decimals)
+	return strconv.FormatFloat(math.Floor(factor*unit+1e-6)/unit, 'f', decimals, 64)
 }
 
 // ByRate returns all steps, from the lowest rate up.

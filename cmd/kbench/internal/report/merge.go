@@ -100,6 +100,61 @@ func (r *Result) add(other *Result) error {
 	if err := r.mergeable(other); err != nil {
 		return err
 	}
+	return r.sum(other)
+}
+
+// Merge returns the sum of the results of processes that were started together. Unlike ReadMerged, it accepts failed runs, and
+// the sum has then failed in the same way. It changes the results.
+func Merge(results []*Result) (*Result, error) {
+	var failed *Result // in the worst way
+	var backlog *Backlog
+	seconds := 0.0
+	for _, r := range results {
+		if r.Error != "" && (failed == nil || !r.Overloaded) {
+			failed = &Result{Error: r.Machine.Host + ": " + r.Error, Overloaded: r.Overloaded}
+		}
+		seconds, backlog = max(seconds, r.MeasuredSeconds), backlog.with(r.Backlog)
+	}
+	// Only some hosts may have consumers of recorded traffic.
+	slices.SortStableFunc(results, func(a, b *Result) int { return len(b.flows()) - len(a.flows()) })
+	sum := results[0]
+	for _, r := range results[1:] {
+		if err := sum.sum(r); err != nil {
+			return nil, err
+		}
+	}
+	sum.MeasuredSeconds, sum.Backlog, sum.Warnings = seconds, backlog, slices.Compact(slices.Sorted(slices.Values(sum.Warnings)))
+	for _, f := range sum.flows() {
+		if seconds > 0 { // a consumer that stops at the end may take longer than another
+			f.RecordsPerSecond, f.BytesPerSecond = float64(f.Records)/seconds, float64(f.Bytes)/seconds
+		}
+	}
+	switch {
+	case failed == nil:
+	case failed.Overloaded:
+		sum.WithholdLatencies(errors.New(failed.Error))
+	default:
+		sum.WithholdFigures(errors.New(failed.Error))
+	}
+	sum.Overloaded = failed != nil && failed.Overloaded
+	return sum, nil
+}
+
+// with returns the sum of two backlogs that drain at the same time. Either may be nil.
+func (b *Backlog) with(other *Backlog) *Backlog {
+	if b == nil || other == nil {
+		return cmp.Or(b, other)
+	}
+	sum := &Backlog{Bytes: b.Bytes + other.Bytes}
+	if b.Drained && other.Drained {
+		sum.Drained, sum.Seconds = true, max(b.Seconds, other.Seconds)
+		sum.BytesPerSecond = (b.BytesPerSecond*b.Seconds + other.BytesPerSecond*other.Seconds) / sum.Seconds
+	}
+	return sum
+}
+
+// sum adds a result that has no flow that r lacks.
+func (r *Result) sum(other *Result) error {
 	r.Runs = append(r.Runs, other.Runs...)
 	var errs []error
 	merge := func(into, from *latency.Summary) {
@@ -109,13 +164,14 @@ func (r *Result) add(other *Result) error {
 			errs = append(errs, err)
 		}
 	}
-	for i, f := range r.flows() {
-		from := other.flows()[i]
+	for i, from := range other.flows() {
+		f := r.flows()[i]
 		f.add(from)
 		merge(&f.Latency, &from.Latency)
 		merge(f.Service, from.Service)
 	}
 	merge(r.EndToEnd, other.EndToEnd)
+	r.Replay = addReplayed(r.Replay, other.Replay)
 	if t, from := r.Transactions, other.Transactions; t != nil {
 		t.Committed, t.PerSecond = t.Committed+from.Committed, t.PerSecond+from.PerSecond
 		merge(&t.Latency, &from.Latency)
@@ -148,8 +204,9 @@ func (r *Result) add(other *Result) error {
 	return cmp.Or(errs...)
 }
 
-// add adds everything but the latencies. Only flows without failures are added.
+// add adds everything but the latencies and the errors.
 func (f *Flow) add(other *Flow) {
+	f.Failed, f.Unsent = f.Failed+other.Failed, f.Unsent+other.Unsent
 	f.Records, f.Bytes = f.Records+other.Records, f.Bytes+other.Bytes
 	if f.TargetRate == 0 || other.TargetRate == 0 { // as fast as possible
 		f.TargetRate = 0

@@ -6,6 +6,7 @@ package report
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -64,6 +65,7 @@ type Result struct {
 	Compaction   *Compaction   `json:"compaction,omitempty"`
 	Backlog      *Backlog      `json:"backlog,omitempty"`
 	Capacity     *Capacity     `json:"capacity,omitempty"`
+	Replay       []Replayed    `json:"replay,omitempty"`
 	Throttled    *Throttled    `json:"throttled,omitempty"`
 
 	Broker *Cost `json:"broker,omitempty"`
@@ -191,6 +193,20 @@ type Cost struct {
 	WrittenBytes    int64   `json:"written_bytes,omitempty"` // by the disks that hold the broker's files, for all processes
 	ReadBytes       int64   `json:"read_bytes,omitempty"`
 	WriteAmplified  float64 `json:"written_per_byte,omitempty"` // WrittenBytes per payload byte
+}
+
+// With returns the sum of the costs of two processes, before DivideCosts. Either may be nil.
+func (c *Cost) With(other *Cost) *Cost {
+	if c == nil || other == nil {
+		return cmp.Or(c, other)
+	}
+	return &Cost{
+		CPUSeconds: c.CPUSeconds + other.CPUSeconds, UserSeconds: c.UserSeconds + other.UserSeconds,
+		SystemSeconds: c.SystemSeconds + other.SystemSeconds, CompilerSeconds: c.CompilerSeconds + other.CompilerSeconds,
+		Cores: c.Cores + other.Cores, Threads: c.Threads + other.Threads, RSSBytes: c.RSSBytes + other.RSSBytes,
+		MaxRSSBytes: c.MaxRSSBytes + other.MaxRSSBytes, PeakRSSBytes: c.PeakRSSBytes + other.PeakRSSBytes,
+		WrittenBytes: c.WrittenBytes + other.WrittenBytes, ReadBytes: c.ReadBytes + other.ReadBytes,
+	}
 }
 
 // CompilerShare returns the share of the CPU time that went to a JVM's compiler. c may be nil.

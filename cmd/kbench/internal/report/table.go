@@ -118,7 +118,7 @@ func (r *Result) Sentence() string {
 	case r.Backlog != nil && r.Backlog.Drained && p != nil:
 		return fmt.Sprintf("A backlog of %s drained in %.1f s, while the producers wrote %s with a p99 of %s.",
 			humanize.Bytes(uint64(r.Backlog.Bytes)), r.Backlog.Seconds, Rate(p.BytesPerSecond), Latency(p.Latency.P99))
-	case p != nil && r.EndToEnd != nil:
+	case p != nil && r.EndToEnd != nil && r.EndToEnd.Count > 0:
 		return fmt.Sprintf("At %s (%s records/s), the p99 was %s to the acknowledgement and %s to the consumers.",
 			Rate(p.BytesPerSecond), Count(p.RecordsPerSecond), Latency(p.Latency.P99), Latency(r.EndToEnd.P99))
 	case p != nil:
@@ -177,6 +177,9 @@ func (r *Result) setting() (t rows) {
 	if e.Topics > 1 {
 		topic = fmt.Sprintf("%s-*, %d topics of %d partition(s)", e.Topic, e.Topics, e.Partitions)
 	}
+	if len(r.Replay) > 0 {
+		topic = fmt.Sprintf("%s-*, %d topic(s), the first with %d partition(s)", e.Topic, e.Topics, e.Partitions)
+	}
 	if e.Replicas > 0 {
 		topic += ", " + e.Replication()
 	}
@@ -188,6 +191,8 @@ func (r *Result) setting() (t rows) {
 	}
 	if r.Producer != nil {
 		t.add("producers\t%v", r.Producer)
+	}
+	if r.Producer != nil || len(r.Replay) > 0 {
 		t.add("acknowledged\t%s", r.Acknowledged())
 	}
 	if len(r.Runs) > 1 {
@@ -205,6 +210,7 @@ func (r *Result) setting() (t rows) {
 func (r *Result) rates() (t rows) {
 	t.flow("produce", r.Produce)
 	t.flow("consume", r.Consume)
+	t.replay(r)
 	if x := r.Transactions; x != nil {
 		rate := ""
 		if x.PerSecond > 0 {

@@ -1,0 +1,323 @@
+package record
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"kserver/cmd/kbench/traffic"
+	"kserver/protocol/recordbatch"
+)
+
+const (
+	// Up to maxAlone topics get lines of their own, if each has aloneShare of the records, the batches or the bytes.
+	maxAlone   = 12
+	aloneShare = 0.01
+	// minClassShare is the share of a set's batches below which a class of producers is added to the largest one.
+	minClassShare = 0.01
+	// requestsPerProducer is what a producer without an id is assumed to send in a second, at most.
+	requestsPerProducer = 500
+	// assumedBytes is the size of the records of a topic without a sample.
+	assumedBytes = 1000
+)
+
+// scale returns the factor from the sums of a topic's tallies to the whole recording.
+func (t *topic) scale() float64 { return float64(t.total()) / t.offsets }
+
+// load returns the records, the batches and the bytes of the whole recording.
+func (t *topic) load() (load [3]float64) {
+	for _, counted := range t.tallies {
+		for i, n := range []float64{counted.records, counted.batches, counted.plain} {
+			load[i] += n * t.scale()
+		}
+	}
+	return load
+}
+
+// assumeSample gives a topic that has got records, but has no sample, one record of the assumed kind.
+func (t *topic) assumeSample() (assumed bool) {
+	maps.DeleteFunc(t.tallies, func(_ class, counted *tally) bool { return counted.records == 0 })
+	if t.total() == 0 || len(t.tallies) > 0 {
+		return false
+	}
+	counted := newTally()
+	counted.sums = sums{records: 1, batches: 1, plain: assumedBytes, packed: assumedBytes}
+	counted.sizes.add(assumedBytes, 1)
+	counted.batchSizes.add(1, 1)
+	t.tallies[class{}], t.offsets = counted, 1
+	return true
+}
+
+// joinUncompressed adds uncompressed batches to the compressed ones of the same producers. Clients send whichever is smaller.
+func (t *topic) joinUncompressed() {
+	for c, compressed := range t.tallies {
+		none := class{recordbatch.CodecNone, c.idempotent, c.transactional}
+		if plain := t.tallies[none]; c != none && plain != nil && compressed.sharesProducers(plain) {
+			compressed.merge(plain)
+			delete(t.tallies, none)
+		}
+	}
+}
+
+// sets divides the topics into those that matter alone, and sets of similar ones. The busiest come first.
+func (r *recorder) sets() (sets [][]*topic) {
+	var sum [3]float64
+	for _, t := range r.topics {
+		for i, n := range t.load() {
+			sum[i] += n
+		}
+	}
+	shares := map[*topic]float64{}
+	for _, t := range r.topics {
+		for i, n := range t.load() {
+			shares[t] = max(shares[t], n/max(sum[i], 1))
+		}
+	}
+	type likeness struct {
+		compacted, read     bool
+		replicas, magnitude int
+	}
+	similar := map[likeness]int{}
+	for _, t := range slices.SortedStableFunc(slices.Values(r.topics), func(a, b *topic) int { return cmp.Compare(shares[b], shares[a]) }) {
+		if len(sets) < maxAlone && shares[t] >= aloneShare {
+			sets = append(sets, []*topic{t})
+			continue
+		}
+		like := likeness{strings.Contains(t.config["cleanup.policy"], "compact"), len(t.readers) > 0, t.replicas, math.MaxInt}
+		if shares[t] > 0 {
+			like.magnitude = int(-math.Log10(shares[t]) / 2)
+		}
+		if _, known := similar[like]; !known {
+			similar[like], sets = len(sets), append(sets, nil)
+		}
+		sets[similar[like]] = append(sets[similar[like]], t)
+	}
+	return sets
+}
+
+// describe describes a set of topics.
+func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
+	out := &traffic.Topics{Name: name, Count: len(set), Replicas: set[0].replicas, Groups: groupsOf(set), Config: maps.Clone(set[0].config)}
+	delete(out.Config, tiered)
+	rates := histogram{}
+	var partitions, total float64
+	for _, t := range set {
+		partitions, total = partitions+float64(len(t.partitions)), total+float64(t.total())
+		maps.DeleteFunc(out.Config, func(key, value string) bool { return t.config[key] != value && key != "cleanup.policy" })
+	}
+	out.Partitions = int(math.Round(partitions / float64(len(set))))
+	if total == 0 {
+		return out
+	}
+	for _, t := range set {
+		for _, p := range t.partitions {
+			rates.add(100*float64(p.total)*partitions/total, 1)
+		}
+	}
+	if skew := rates.summary(); skew.Max() > 115 { // in percent of the mean
+		out.Skew = skew
+	}
+	out.Producers = r.producersOf(set)
+	return out
+}
+
+// groupsOf returns the members of the groups that read a set. Those of several topics become as many groups as read the mean record.
+func groupsOf(set []*topic) []int {
+	if len(set) == 1 {
+		return slices.SortedFunc(slices.Values(set[0].readers), func(a, b int) int { return cmp.Compare(b, a) })
+	}
+	var copies, weight float64
+	members := 0
+	for _, t := range set {
+		w := 1 + t.load()[2]
+		copies, weight = copies+w*float64(len(t.readers)), weight+w
+		members = max(members, slices.Max(append([]int{0}, t.readers...)))
+	}
+	return slices.Repeat([]int{members}, int(math.Round(copies/weight)))
+}
+
+// merged holds one class of the topics of a set.
+type merged struct {
+	class
+	*tally
+	// These add up over the topics. requests counts for the whole recording, and exponent has the weight of the keyed records.
+	requests, keys, exponent float64
+}
+
+func (m *merged) add(t *topic, counted *tally) {
+	m.sums.add(counted.sums, t.scale())
+	m.sizes.merge(counted.sizes, t.scale())
+	m.batchSizes.merge(counted.batchSizes, t.scale())
+	maps.Copy(m.inRound, counted.producers)
+	atOnce := 1.0
+	if len(counted.keys) > 0 {
+		var shares []float64
+		total, sampled := float64(t.total()), 0.0
+		for _, p := range t.partitions {
+			shares = append(shares, float64(p.total)/total)
+			if p.sampled {
+				sampled++
+			}
+		}
+		keys, exponent := estimateKeys(counted.keys)
+		m.keys, m.exponent = m.keys+keys*float64(len(t.partitions))/sampled, m.exponent+exponent*counted.keyed*t.scale()
+		if m.idempotent { // the usual client without ids is librdkafka, which sends one batch in a request
+			atOnce = batchesAtOnce(counted.batchKeys/counted.batches, shares)
+		}
+	}
+	m.requests += counted.batches * t.scale() / atOnce
+}
+
+func (r *recorder) producersOf(set []*topic) (all []*traffic.Producers) {
+	classes, batches := map[class]*merged{}, 0.0
+	for _, t := range set {
+		for c, counted := range t.tallies {
+			if classes[c] == nil {
+				classes[c] = &merged{class: c, tally: newTally()}
+			}
+			classes[c].add(t, counted)
+			batches += counted.batches * t.scale()
+		}
+	}
+	sorted := slices.SortedFunc(maps.Values(classes), func(a, b *merged) int { return cmp.Compare(b.plain, a.plain) })
+	for i, m := range sorted {
+		// Clients leave a batch uncompressed if that is smaller, so a rare class is often no producer of its own.
+		if i > 0 && m.batches < minClassShare*batches && m.plain < minClassShare*sorted[0].plain {
+			all[0].Rate += m.records / r.elapsed.Seconds()
+			continue
+		}
+		all = append(all, m.describe(r.elapsed.Seconds()))
+	}
+	return all
+}
+
+func (m *merged) describe(seconds float64) *traffic.Producers {
+	p := traffic.NewProducers()
+	p.Count = cmp.Or(len(m.inRound), int(math.Ceil(m.requests/seconds/requestsPerProducer)))
+	p.Rate, p.Size, p.Batch, p.Request = m.records/seconds, m.sizes.summary(), m.batchSizes.summary(), m.batches/m.requests
+	p.Codec, p.Ratio, p.Idempotent = m.codec.String(), m.plain/m.packed, m.idempotent && !m.transactional
+	for i := range p.Size {
+		p.Size[i].Value = math.Round(p.Size[i].Value)
+	}
+	if m.transactional { // without a marker in the sample, a transaction is at least as long as a round
+		p.Transaction = m.records / cmp.Or(m.transactions, float64(rounds*p.Count))
+	}
+	if m.keyed > m.records/2 {
+		p.Keys, p.KeySize = int(math.Round(min(m.keys, maxDistinctKeys))), max(1, int(math.Round(m.keyBytes/m.keyed)))
+		p.KeySkew = math.Round(20*m.exponent/m.keyed) / 20
+	}
+	if m.headers > m.records/100 {
+		p.Headers, p.HeaderSize = m.headers/m.records, max(1, int(math.Round(m.headBytes/m.headers)))
+	}
+	return p
+}
+
+// file returns the scenario.
+func (r *recorder) file() (string, error) {
+	for _, t := range r.topics {
+		t.joinUncompressed()
+	}
+	notes := r.notes()
+	var all traffic.Traffic
+	for i, set := range r.sets() {
+		name := fmt.Sprint("topic-", i+1)
+		if len(set) > 1 {
+			name = fmt.Sprint("similar-", i+1)
+		} else if r.Names {
+			name = set[0].name
+		}
+		all = append(all, r.describe(name, set))
+	}
+	sum := all.Totals()
+	if sum.Rate == 0 {
+		return "", errors.New("no topic has got a record in that time: record for longer, or when there is traffic")
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "title     Recorded traffic: %s records (%s) a second in %s topic(s)\n",
+		humanize.CommafWithDigits(sum.Rate, 0), humanize.Bytes(uint64(sum.Bytes)), humanize.Comma(int64(sum.Topics)))
+	fmt.Fprintf(&b, "about     Recorded for %v from %s UTC, with a sample of %s.\n",
+		r.elapsed.Round(time.Second), time.Now().Add(-r.elapsed).UTC().Format("2006-01-02 15:04"), humanize.Bytes(uint64(r.bytes)))
+	for _, note := range notes {
+		fmt.Fprintln(&b, "about    ", note)
+	}
+	fmt.Fprint(&b, "\n# kbench scenarios --help explains the fields.\n")
+	for _, line := range all.Lines() {
+		fmt.Fprintf(&b, "%-9s %s\n", line[0], strings.Join(line[1:], " "))
+	}
+	b.WriteString(runLines)
+	if sum.Consumed > 0 {
+		b.WriteString(consumerLines)
+	}
+	b.WriteString(costLines)
+	return b.String(), nil
+}
+
+const (
+	runLines = `
+least     30s
+temporary
+run       load e2e
+show      produce.p99
+headline  produce p99 with the recorded traffic, ms
+show      produce.p50
+`
+	consumerLines = `show      e2e.p99
+`
+	costLines = `show      broker.cpu_gb
+headline  broker CPU with the recorded traffic, s/GB
+show      broker.cores
+show      client.cores
+`
+)
+
+// notes says what was not seen, and what stands in its place. It names no topic and no group.
+func (r *recorder) notes() []string {
+	var denied, unsampled, unconfigured, inStore, recompressed, anonymous int
+	for _, t := range r.topics {
+		count := func(n *int, condition bool) {
+			if condition {
+				*n++
+			}
+		}
+		count(&anonymous, slices.ContainsFunc(slices.Collect(maps.Keys(t.tallies)), func(c class) bool { return !c.idempotent }))
+		count(&unsampled, t.assumeSample() && !t.denied)
+		count(&denied, t.denied)
+		count(&unconfigured, t.config == nil)
+		count(&inStore, t.config[tiered] != "")
+		count(&recompressed, t.config["compression.type"] != "")
+	}
+	notes := []string{
+		"Not seen: acks; all is assumed. The batches of a request are estimated from the keys of a batch.",
+		"Not seen: consumers without a group, and topics or groups that the user may not describe. Groups are assumed to keep up.",
+	}
+	add := func(n int, format string, args ...any) {
+		if n > 0 {
+			notes = append(notes, fmt.Sprintf("Not seen: "+format+".", append([]any{n}, args...)...))
+		}
+	}
+	const assumption = "single uncompressed records of %d bytes are assumed"
+	add(denied, "the records of %d topic(s), which the user may not read; "+assumption, assumedBytes)
+	add(unsampled, "the records of %d topic(s), for lack of time or of --max-bytes; "+assumption, assumedBytes)
+	add(r.unreadable, "%d sampled batch(es), which are damaged, too large or in an old format")
+	add(anonymous, "the number of producers without an id, in %d topic(s); one for every %d batches a second is assumed", requestsPerProducer)
+	add(recompressed, "the producers' codec in %d topic(s) with compression.type; that of the topic is assumed")
+	add(unconfigured, "the settings of %d topic(s), which need DescribeConfigs; the defaults are assumed")
+	add(r.unlisted, "the end of a partition, %d time(s); its rate may be too low")
+	add(r.groups, "the members of %d group(s), which could not be described")
+	add(r.memberless, "the consumers of %d group(s) that only show their commits; one is assumed")
+	if r.groupsErr {
+		notes = append(notes, "Not seen: some groups, because the list of groups has failed or is too long.")
+	}
+	if r.shareGroups+inStore > 0 {
+		notes = append(notes, fmt.Sprintf("Not replayed: tiered storage (%d topics). Share groups (%d) become consumer groups.",
+			inStore, r.shareGroups))
+	}
+	return notes
+}

@@ -1,0 +1,120 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"slices"
+)
+
+// Replayed holds what one line of producers of recorded traffic was to send, and what it has sent in the measured window.
+type Replayed struct {
+	Name string `json:"name"`
+	File Shape  `json:"file"`
+	// Records and Batches have been written. Plain and Packed are their bytes before and after compression.
+	Records int64 `json:"records"`
+	Batches int64 `json:"batches"`
+	Plain   int64 `json:"plain_bytes"`
+	Packed  int64 `json:"packed_bytes"`
+	// Generated counts the records that were due, and ValueBytes the bytes of their values.
+	Generated  int64 `json:"generated"`
+	ValueBytes int64 `json:"value_bytes"`
+}
+
+// Shape holds the means by which generated traffic is compared with its file.
+type Shape struct {
+	Rate  float64 `json:"records_per_second"`
+	Size  float64 `json:"value_bytes"`
+	Batch float64 `json:"batch_records"`
+	Ratio float64 `json:"compression_ratio"`
+}
+
+const (
+	// nearPercent is how far generated traffic may be from its file without a warning, and enoughBatches from when that is no chance.
+	nearPercent, enoughBatches = 15, 200
+	// UnlikeTheFile is the kind of that warning.
+	UnlikeTheFile = "unlike the file"
+)
+
+// percentOf returns a shape in percent of another.
+func (s Shape) percentOf(file Shape) Shape {
+	percent := func(got, want float64) float64 {
+		if got == want { // such as two sizes of 0
+			return 100
+		}
+		return 100 * got / want
+	}
+	return Shape{percent(s.Rate, file.Rate), percent(s.Size, file.Size), percent(s.Batch, file.Batch), percent(s.Ratio, file.Ratio)}
+}
+
+func (s Shape) inPercent() string {
+	return fmt.Sprintf("rate %.0f %%, value size %.0f %%, records per batch %.0f %%, compression ratio %.0f %%", s.Rate, s.Size, s.Batch, s.Ratio)
+}
+
+// Closeness compares the sum of some lines, which were measured for so many seconds, with their file. It returns false if they have
+// sent nothing.
+func Closeness(lines []Replayed, seconds float64) (percent Shape, ok bool) {
+	var sent Replayed
+	var rate, bytes, batches, packed float64 // by the file
+	for _, l := range lines {
+		sent.add(l)
+		rate, bytes, batches = rate+l.File.Rate, bytes+l.File.Rate*l.File.Size, batches+l.File.Rate/l.File.Batch
+		packed += float64(l.Plain) / l.File.Ratio
+	}
+	if sent.Batches == 0 || sent.Generated == 0 || seconds == 0 {
+		return percent, false
+	}
+	got := Shape{
+		float64(sent.Records) / seconds, float64(sent.ValueBytes) / float64(sent.Generated), float64(sent.Records) / float64(sent.Batches),
+		float64(sent.Plain) / float64(sent.Packed),
+	}
+	return got.percentOf(Shape{rate, bytes / rate, rate / batches, float64(sent.Plain) / packed}), true
+}
+
+// DescribeCloseness is Closeness in words, or "".
+func DescribeCloseness(lines []Replayed, seconds float64) string {
+	if percent, ok := Closeness(lines, seconds); ok {
+		return "of the file's traffic: " + percent.inPercent()
+	}
+	return ""
+}
+
+func (l *Replayed) add(other Replayed) {
+	l.File.Rate += other.File.Rate
+	l.Records, l.Batches, l.Plain, l.Packed = l.Records+other.Records, l.Batches+other.Batches, l.Plain+other.Plain, l.Packed+other.Packed
+	l.Generated, l.ValueBytes = l.Generated+other.Generated, l.ValueBytes+other.ValueBytes
+}
+
+// addReplayed adds the lines of another process.
+func addReplayed(sum, other []Replayed) []Replayed {
+	for _, l := range other {
+		if i := slices.IndexFunc(sum, func(own Replayed) bool { return own.Name == l.Name }); i >= 0 {
+			sum[i].add(l)
+		} else {
+			sum = append(sum, l)
+		}
+	}
+	return sum
+}
+
+// WarnOfOtherTraffic names the first line that is far from the file.
+func (r *Result) WarnOfOtherTraffic() {
+	for i, l := range r.Replay {
+		p, ok := Closeness(r.Replay[i:i+1], r.MeasuredSeconds)
+		far := max(math.Abs(p.Rate-100), math.Abs(p.Size-100), math.Abs(p.Batch-100), math.Abs(p.Ratio-100)) > nearPercent
+		if ok && far && l.File.Rate/l.File.Batch*r.MeasuredSeconds >= enoughBatches {
+			r.Warn("%s: %s has %s; batches grow while a client waits for the cluster", UnlikeTheFile, l.Name, p.inPercent())
+			return
+		}
+	}
+}
+
+func (t *rows) replay(r *Result) {
+	if text := DescribeCloseness(r.Replay, r.MeasuredSeconds); text != "" {
+		t.add("generated\t%s", text)
+	}
+	for i := 0; i < len(r.Replay) && len(r.Replay) > 1; i++ {
+		if percent, ok := Closeness(r.Replay[i:i+1], r.MeasuredSeconds); ok {
+			t.add("\t%s: %s", r.Replay[i].Name, percent.inPercent())
+		}
+	}
+}

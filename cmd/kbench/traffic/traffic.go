@@ -1,0 +1,142 @@
+// Package traffic describes the traffic of a cluster without its contents: topics, and the producers and consumer groups of each.
+// kbench record writes such a description into a scenario file, and kbench generates its load again. Syntax is the reference.
+//
+// Concurrency: values are plain data.
+package traffic
+
+import (
+	"maps"
+	"slices"
+)
+
+// Traffic lists sets of topics.
+type Traffic []*Topics
+
+// Topics is one topic, or several similar ones that share their producers and groups.
+type Topics struct {
+	Name              string // only for reports
+	Count, Partitions int    // Partitions is that of each topic
+	Replicas          int    // 0 is the cluster's default
+	// Skew holds the rates of the partitions, in any unit. Without it they are equal.
+	Skew Distribution
+	// Groups holds the number of members of each consumer group. Each group reads all the topics.
+	Groups    []int
+	Config    map[string]string
+	Producers []*Producers
+}
+
+// Producers are the producers of a set of topics that have the same codec and guarantee.
+type Producers struct {
+	Count int
+	Rate  float64 // records per second, of all together
+	// Size holds the bytes of a value, where 0 is a tombstone, and Batch the records of a batch.
+	Size, Batch Distribution
+	// Request is the mean number of batches that a producer sends at once, each to another partition.
+	Request float64
+	Codec   string
+	Ratio   float64 // of the bytes before and after compression
+	Acks    string
+	// Idempotent is implied by Transaction, the mean number of records of one. That is 0 without transactions.
+	Idempotent  bool
+	Transaction float64
+	// Keys is the number of distinct keys, or 0. KeySkew is their exponent in Zipf's law, which is 0 for equal frequencies.
+	Keys, KeySize int
+	KeySkew       float64
+	// Headers is the mean number of headers of a record, and HeaderSize the bytes of one with its name.
+	Headers    float64
+	HeaderSize int
+}
+
+// AllPartitions counts the partitions of all topics of the set.
+func (t *Topics) AllPartitions() int { return t.Count * t.Partitions }
+
+// Transactional reports whether any producer of the topics uses transactions.
+func (t *Topics) Transactional() bool {
+	return slices.ContainsFunc(t.Producers, func(p *Producers) bool { return p.Transaction > 0 })
+}
+
+// Totals holds the sums of a Traffic.
+type Totals struct {
+	Topics, Partitions, Producers, Groups, Members int
+	// Rate and Consumed are records per second, and Bytes is the bytes of values per second.
+	Rate, Consumed, Bytes float64
+}
+
+// Totals returns the sums.
+func (all Traffic) Totals() (sum Totals) {
+	for _, t := range all {
+		sum.Topics, sum.Partitions, sum.Groups = sum.Topics+t.Count, sum.Partitions+t.AllPartitions(), sum.Groups+len(t.Groups)
+		for _, members := range t.Groups {
+			sum.Members += members
+		}
+		for _, p := range t.Producers {
+			sum.Producers, sum.Rate = sum.Producers+p.Count, sum.Rate+p.Rate
+			sum.Consumed, sum.Bytes = sum.Consumed+p.Rate*float64(len(t.Groups)), sum.Bytes+p.Rate*p.Size.Mean()
+		}
+	}
+	return sum
+}
+
+func (t *Topics) clone() *Topics {
+	c := *t
+	c.Groups, c.Config, c.Producers = slices.Clone(t.Groups), maps.Clone(t.Config), nil
+	for _, p := range t.Producers {
+		c.Producers = append(c.Producers, new(*p))
+	}
+	return &c
+}
+
+// Scaled returns a copy in which the rates, the producers and the members of groups are multiplied by factors. No count falls below 1.
+func (all Traffic) Scaled(rate, producers, members float64) (scaled Traffic) {
+	for _, t := range all {
+		t = t.clone()
+		t.scale(rate, producers, members)
+		scaled = append(scaled, t)
+	}
+	return scaled
+}
+
+func (t *Topics) scale(rate, producers, members float64) {
+	const rounding = 1e-9
+	for _, p := range t.Producers {
+		p.Rate, p.Count = p.Rate*rate, max(1, int(float64(p.Count)*producers+rounding))
+	}
+	for i := range t.Groups {
+		t.Groups[i] = max(1, int(float64(t.Groups[i])*members+rounding))
+	}
+}
+
+// Divide returns n parts that add up to the traffic, for load machines that share no topic. Each set is divided by its topics, or
+// by its partitions if those are more. A part is empty if there are too few.
+func (all Traffic) Divide(n int) []Traffic {
+	parts, next := make([]Traffic, n), 0 // next gets the first of the items that are left over
+	for _, whole := range all {
+		byTopics := whole.Count >= min(n, whole.Partitions)
+		items := whole.Partitions
+		if byTopics {
+			items = whole.Count
+		}
+		for i := range min(n, items) {
+			t, own := whole.clone(), Share(items, i, n)
+			if byTopics {
+				t.Count = own
+			} else {
+				t.Partitions = own
+			}
+			fraction := float64(own) / float64(items)
+			for j, p := range t.Producers {
+				p.Rate, p.Count = p.Rate*fraction, max(1, Share(whole.Producers[j].Count, i, min(n, items)))
+				p.Keys = min(p.Keys, max(1, int(float64(p.Keys)*fraction)))
+			}
+			for j, members := range t.Groups {
+				t.Groups[j] = max(1, Share(members, i, min(n, items)))
+			}
+			parts[(next+i)%n] = append(parts[(next+i)%n], t)
+		}
+		next = (next + items) % n
+	}
+	return parts
+}
+
+// Share returns the ith of n nearly equal parts of a total. The first parts are the larger ones.
+func Share(total, i, n int) int { return (total + n - 1 - i) / n }
