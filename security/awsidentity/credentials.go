@@ -4,7 +4,8 @@
 // It differs from the SDK's default configuration in these ways:
 //
 //   - The role of the pod, task or machine never stands in for a profile that is missing, unreadable or incomplete, and a web
-//     identity comes only before the default profile. Either would be another identity than the operator has chosen.
+//     identity comes before a profile only if none is named. Either would be another identity than the operator has chosen.
+//   - Settings that the SDK rejects, such as those of other programs, do not stop plain keys, a credential_process or that role.
 //   - Credentials are renewed before they expire, and stay in use while that fails. Keys without an expiry are read again.
 //   - A profile's credential_process runs without a shell (process.go).
 //   - A CA bundle adds to the system's CAs, and one that cannot be read is no error by itself (bundle.go).
@@ -15,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -48,7 +50,7 @@ func (p Profile) Credentials(withRole bool) *credentials.Credentials {
 		switch {
 		case env.Credentials.HasKeys():
 			return env.Credentials, nil
-		case withRole && env.WebIdentityTokenFilePath != "" && p.name == defaultProfile:
+		case withRole && env.WebIdentityTokenFilePath != "" && !p.chosen:
 			return current.roleKeys(ctx)
 		case withRole && !hadIdentity && !current.namesIdentity():
 			return current.roleKeys(ctx)
@@ -64,7 +66,11 @@ func (p Profile) OwnCredentials() *credentials.Credentials {
 
 // roleKeys returns the credentials of the pod, task or machine.
 func (p Profile) roleKeys(ctx context.Context) (aws.Credentials, error) {
-	cfg, err := p.load(ctx)
+	var options []func(*config.LoadOptions) error
+	if os.Getenv("AWS_PROFILE")+os.Getenv("AWS_DEFAULT_PROFILE") == "" { // the SDK insists on finding that profile
+		options = append(options, config.WithSharedConfigFiles([]string{}), config.WithSharedCredentialsFiles([]string{}))
+	}
+	cfg, err := p.load(ctx, options...)
 	if err != nil {
 		return aws.Credentials{}, err
 	}
@@ -73,25 +79,29 @@ func (p Profile) roleKeys(ctx context.Context) (aws.Credentials, error) {
 
 // ownKeys returns the credentials of the identity that the profile names.
 func (p Profile) ownKeys(ctx context.Context) (aws.Credentials, error) {
+	keys := aws.Credentials{
+		AccessKeyID: p.settings["aws_access_key_id"], SecretAccessKey: p.settings["aws_secret_access_key"],
+		SessionToken: p.settings["aws_session_token"],
+	}
 	switch {
 	case p.err != nil:
 		return aws.Credentials{}, p.err
 	case !p.namesIdentity():
 		return aws.Credentials{}, fmt.Errorf("no keys in AWS_ACCESS_KEY_ID or in the profile %s", p.name)
+	case p.settings["role_arn"] != "":
+	case keys.HasKeys():
+		return keys, nil
+	case p.settings["credential_process"] != "" && p.settings["sso_role_name"] == "":
+		return runProcess(ctx, p.settings["credential_process"])
 	}
 	cfg, err := p.load(ctx, config.WithSharedConfigProfile(p.name))
 	if err != nil {
 		return aws.Credentials{}, err
 	}
-	switch sourceOf(cfg) {
-	case aws.CredentialSourceIMDS, aws.CredentialSourceHTTP:
+	if source := sourceOf(cfg); source == aws.CredentialSourceIMDS || source == aws.CredentialSourceHTTP {
 		return aws.Credentials{}, fmt.Errorf("the profile %s is incomplete: it has no source of credentials", p.name)
-	case aws.CredentialSourceProfileProcess:
-		if p.settings["role_arn"] == "" {
-			return runProcess(ctx, p.settings["credential_process"])
-		}
 	}
-	keys, err := cfg.Credentials.Retrieve(ctx)
+	keys, err = cfg.Credentials.Retrieve(ctx)
 	if errors.As(err, new(*processcreds.ProviderError)) { // it may quote the output
 		err = errors.New("credential_process has failed")
 	}
@@ -111,7 +121,10 @@ func sourceOf(cfg aws.Config) aws.CredentialSource {
 
 // load lets the SDK choose a source of credentials. It asks none of them yet.
 func (p Profile) load(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, error) {
-	return config.LoadDefaultConfig(ctx, append(options,
+	if os.Getenv("AWS_RETRY_MODE") == "legacy" { // the default of Python's and Java's SDKs, and an error in Go's
+		_ = os.Unsetenv("AWS_RETRY_MODE")
+	}
+	return config.LoadDefaultConfig(ctx, append([]func(*config.LoadOptions) error{
 		config.WithSharedConfigFiles([]string{configFile()}),
 		config.WithSharedCredentialsFiles([]string{credentialsFile()}),
 		config.WithDefaultRegion(globalRegion),
@@ -123,7 +136,7 @@ func (p Profile) load(ctx context.Context, options ...func(*config.LoadOptions) 
 		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) {
 			o.RoleSessionName = cmp.Or(o.RoleSessionName, sessionName)
 		}),
-	)...)
+	}, options...)...)
 }
 
 func setSessionDefaults(o *stscreds.AssumeRoleOptions) {

@@ -137,6 +137,11 @@ func TestChoiceOfIdentity(t *testing.T) {
 			config: "[default]\nrole_arn=r\nsource_profile=p\n[profile p]\n" + profileKeys, want: "AssumeRole as kserver",
 		},
 
+		"named default before pod": {config: "[default]\n" + profileKeys, env: and(pod, []string{"AWS_PROFILE", "default"}), want: "profile"},
+		"keys beside leftovers":    {config: "\ufeff[default]\nretry_mode=legacy\nsource_profile=gone\n" + profileKeys, want: "profile"},
+		"task beside leftovers":    {config: "[default]\nretry_mode=legacy\n" + ssoPortal, env: task, want: "task"},
+		"retries of another SDK":   {env: and(task, []string{"AWS_RETRY_MODE", "legacy"}), want: "task"},
+
 		"no role, but a profile": {config: "[default]\n" + profileKeys, env: pod, noRole: true, want: "profile"},
 		"no role":                {env: and(pod, task, instance), noRole: true, want: "error: no keys"},
 

@@ -15,13 +15,12 @@ import (
 const defaultProfile = "default"
 
 // identityKeys are the settings by which a profile names an identity.
-var identityKeys = []string{
-	"aws_access_key_id", "role_arn", "credential_process", "sso_role_name", "sso_session", "sso_start_url", "login_session",
-}
+var identityKeys = []string{"aws_access_key_id", "role_arn", "credential_process", "sso_role_name", "login_session"}
 
 // Profile holds the settings of an AWS profile. The SDK reads them too, but skips a file or line that it cannot read.
 type Profile struct {
 	name     string
+	chosen   bool // the operator has given the name
 	settings map[string]string
 	err      error // why the settings are not known, or nil
 }
@@ -37,8 +36,8 @@ func credentialsFile() string {
 // ReadProfile merges a profile's sections in the two AWS files. Without a name, the environment selects the profile.
 // A file that cannot be read is reported when the credentials are used.
 func ReadProfile(name string) Profile {
-	name = cmp.Or(name, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), defaultProfile)
-	return Profile{name: name}.readAgain()
+	name = cmp.Or(name, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"))
+	return Profile{name: cmp.Or(name, defaultProfile), chosen: name != ""}.readAgain()
 }
 
 func (p Profile) readAgain() Profile {
