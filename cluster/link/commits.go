@@ -23,13 +23,10 @@ func commitsNotCarried(why string) operations.Reason {
 }
 
 // carryCommits stores the commits whose records are all here. The ends of s must have been read after the commits.
-func (p *promotion) carryCommits(t *serial.Task, commits []txn.ForeignCommit, s *snapshot) error {
-	if len(commits) == 0 {
-		return nil
-	}
-	commits, cut, err := p.l.withinMirrors(t, commits, s)
-	if cut > 0 {
-		p.notices = append(p.notices, commitsNotCarried(fmt.Sprintf("%d may have records that the mirrors lack", cut)))
+func (p *promotion) carryCommits(t *serial.Task, commits []txn.ForeignCommit, s *snapshot) (err error) {
+	others := slices.DeleteFunc(slices.Clone(p.l.mirrors), func(m *mirror) bool { return s.mirrors[m.Name] != nil })
+	if len(commits) > 0 && len(others)+len(p.only)+p.unselected.Total > 0 { // the promotion is not of the whole source
+		commits, err = p.withinPromoted(t, commits, p.l.stillIn(s), others)
 	}
 	if err != nil || p.req.ValidateOnly || len(commits) == 0 {
 		return err
@@ -37,73 +34,80 @@ func (p *promotion) carryCommits(t *serial.Task, commits []txn.ForeignCommit, s 
 	return p.l.m.sendCommits(t, commits)
 }
 
-// withinMirrors leaves out the commits that may have records past the end of a mirror. s holds the mirrors that are proven complete.
-// cut counts the commits that it leaves out although they concern those.
+// withinPromoted returns the commits of the producers that move with the proven mirrors, and names the others. A producer that stays
+// may begin another transaction in the same epoch, which its earlier commit would then confirm.
 //
-// A completed transaction does not list its partitions. So if any other mirror is incomplete, the source must show the producer in a
-// proven partition and in no incomplete one. Absence alone proves nothing, because a partition forgets an idle producer.
-func (l *link) withinMirrors(t *serial.Task, commits []txn.ForeignCommit, s *snapshot) (kept []txn.ForeignCommit, cut int, _ error) {
-	others := slices.DeleteFunc(slices.Clone(l.mirrors), func(m *mirror) bool { return s.mirrors[m.Name] != nil })
-	incomplete, err := l.incomplete(t, others)
+// A completed transaction does not list its partitions. So the source must show the producer in a complete partition, and in no other
+// mirror. Absence alone proves nothing, because a partition forgets an idle producer.
+func (p *promotion) withinPromoted(t *serial.Task, commits []txn.ForeignCommit, proven, others []*mirror) ([]txn.ForeignCommit, error) {
+	complete, incomplete, err := p.l.byCompleteness(t, others)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	if len(incomplete) == 0 {
-		return commits, 0, nil
-	}
-	proven, _, err := l.source.routes(t, l.stillIn(s))
+	routes, _, err := p.l.source.routes(t, proven)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	inProven, provenErr := l.source.producersAmong(t, proven, commits)
-	inIncomplete, err := l.source.producersAmong(t, incomplete, commits)
-	if err = errors.Join(provenErr, err); err != nil {
-		return nil, 0, err
+	deadline := p.l.m.now().Add(commitsTime)
+	inComplete, completeErr := p.l.source.producersAmong(t, append(complete, routes...), commits, deadline)
+	inIncomplete, err := p.l.source.producersAmong(t, incomplete, commits, deadline)
+	if err = errors.Join(completeErr, err); err != nil {
+		return nil, err
 	}
+	var kept []txn.ForeignCommit
+	cut, shown, all := 0, map[string]bool{}, map[string]bool{}
 	for _, c := range commits {
+		all[seriesOf(c.ID)] = true
+		if inComplete[c.ProducerID] || inIncomplete[c.ProducerID] {
+			shown[seriesOf(c.ID)] = true
+		}
 		switch {
-		case !inProven[c.ProducerID]:
+		case !inComplete[c.ProducerID]:
 		case inIncomplete[c.ProducerID]:
 			cut++
 		default:
 			kept = append(kept, c)
 		}
 	}
-	return kept, cut, nil
+	if cut > 0 {
+		p.notices = append(p.notices, commitsNotCarried(fmt.Sprintf("%d may have records that the promoted topics lack", cut)))
+	}
+	if unknown := len(all) - len(shown); unknown > 0 {
+		p.notices = append(p.notices, commitsNotCarried(fmt.Sprintf("%d of producers that are long idle, or write to other topics", unknown)))
+	}
+	return kept, nil
 }
 
-// incomplete returns the partitions of which the source has records that the mirrors lack.
-func (l *link) incomplete(t *serial.Task, mirrors []*mirror) ([]route, error) {
+// byCompleteness divides the partitions of mirrors. One is complete if it has been cut, and the source has nothing after the cut.
+func (l *link) byCompleteness(t *serial.Task, mirrors []*mirror) (complete, incomplete []route, _ error) {
 	if len(mirrors) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	routes, unrouted, err := l.source.routes(t, mirrors)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	cuts := map[operations.Partition]int64{}
 	for _, m := range mirrors {
 		for i := range m.Partitions {
 			if err := unrouted[m.partition(i)]; err != nil && !errors.Is(err, errTopicGone) {
-				return nil, fmt.Errorf("topic %s: %w", m.Name, err)
-			}
-		}
-	}
-	ends, v := l.source.listOffsets(t, "offsets", routes, protocol.LatestTimestamp), l.gather(t)
-	copied := map[operations.Partition]int64{}
-	for _, m := range mirrors {
-		for i := range m.Partitions {
-			if m.State == operations.Mirroring && !v.of(m, i).Stopped {
-				copied[m.partition(i)] = v.of(m, i).End
+				return nil, nil, fmt.Errorf("topic %s: %w", m.Name, err)
 			}
 		}
 		for i, cut := range l.m.image().Cuts(m.Topic) {
-			copied[m.partition(i)] = cut.Offset
+			cuts[m.partition(i)] = cut.Offset
 		}
 	}
-	return slices.DeleteFunc(routes, func(r route) bool {
-		end, err := ends.get(r.Partition)
-		return err == nil && copied[r.Partition] >= end
-	}), nil
+	ends := l.source.listOffsets(t, "offsets", routes, protocol.LatestTimestamp)
+	for _, r := range routes {
+		cut, isCut := cuts[r.Partition]
+		if end, err := ends.get(r.Partition); err == nil && isCut && cut >= end {
+			complete = append(complete, r)
+		} else {
+			incomplete = append(incomplete, r)
+		}
+	}
+	return complete, incomplete, nil
 }
 
 // sendCommits passes commits to the local transaction coordinators.

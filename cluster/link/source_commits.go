@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,11 +23,15 @@ const (
 	// maxCommits limits the commits that a promotion carries, and maxCommitBytes their ids.
 	maxCommits     = 10_000
 	maxCommitBytes = 4 << 20
+	// commitsTime limits each of the three steps that ask the source: the list, the states and the producers. With quietPeriod, they
+	// must leave a promotion enough of its time.
+	commitsTime = 3 * time.Second
 )
 
 var (
 	errHiddenCommits = stopf("the source hides transactional ids from the link's user, which needs Describe on all")
 	errOldSource     = stopf("the source cannot list them before Kafka 3.0")
+	errSlowCommits   = stopf("the source lists them too slowly")
 )
 
 // listedCommit is a transactional id whose last transaction a broker of the source lists as committed.
@@ -38,9 +43,27 @@ type listedCommit struct {
 	newer int
 }
 
+// askBefore is ask for this file. A broker that misses the deadline still counts as responding, so the promotion goes on.
+func askBefore[R kmsg.Response](t *serial.Task, s *source, broker int32, req kmsg.Request, deadline time.Time) (typed R, _ error) {
+	on := channel{broker, commitsClass}
+	left := deadline.Sub(s.m.now()) - s.pause(on)
+	if left <= 0 {
+		return typed, errSlowCommits
+	}
+	req.SetVersion(req.MaxVersion())
+	resp, err := s.exchange(t, on, req, left, nil)
+	typed, _ = resp.(R)
+	return typed, err
+}
+
+// eachBroker runs ask for all brokers at once, and returns the first error.
+func eachBroker(t *serial.Task, brokers []int32, ask func(*serial.Task, int32) error) error {
+	return serial.Each(t, len(brokers), brokers, ask)
+}
+
 // commits returns the completed commits of the source. It may return some together with an error, which says why others are missing.
-func (s *source) commits(t *serial.Task) ([]txn.ForeignCommit, error) {
-	listed, missing := s.listCommits(t)
+func (s *source) commits(t *serial.Task) (commits []txn.ForeignCommit, _ error) {
+	listed, missing := s.listCommits(t, s.m.now().Add(commitsTime))
 	byBroker, bytes := map[int32][]string{}, 0
 	for i, c := range newestFirst(listed) {
 		if bytes += len(c.id); i == maxCommits || bytes > maxCommitBytes {
@@ -51,45 +74,46 @@ func (s *source) commits(t *serial.Task) ([]txn.ForeignCommit, error) {
 		}
 		byBroker[c.broker] = append(byBroker[c.broker], c.id)
 	}
-	var commits []txn.ForeignCommit
-	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
-		described, err := s.describeCommits(t, broker, byBroker[broker])
-		commits, missing = append(commits, described...), cmp.Or(missing, err)
-	}
-	return commits, missing
+	deadline := s.m.now().Add(commitsTime)
+	err := eachBroker(t, slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
+		described, err := s.describeCommits(t, broker, byBroker[broker], deadline)
+		commits = append(commits, described...)
+		return err
+	})
+	return commits, cmp.Or(missing, err)
 }
 
 // listCommits asks every broker. It never asks for a coordinator, because that may create a topic.
-func (s *source) listCommits(t *serial.Task) (listed []listedCommit, missing error) {
-	bytes := 0
-	for i, broker := range s.brokerIDs() {
-		on := channel{broker, commitsClass}
+func (s *source) listCommits(t *serial.Task, deadline time.Time) (listed []listedCommit, _ error) {
+	bytes, brokers := 0, s.brokerIDs()
+	err := eachBroker(t, brokers, func(t *serial.Task, broker int32) error {
 		req := kmsg.NewPtrListTransactionsRequest()
 		req.StateFilters = []string{txn.CompleteCommit.String()}
-		resp, err := ask[*kmsg.ListTransactionsResponse](t, s, on, req)
+		resp, err := askBefore[*kmsg.ListTransactionsResponse](t, s, broker, req, deadline)
 		switch {
 		case errors.Is(err, peer.ErrUnsupported):
-			return nil, errOldSource
+			return errOldSource
 		case err != nil:
-			return listed, err // the next broker might take as long, and the promotion has a deadline
-		case i == 0:
-			missing = s.checkCommitsShown(t, on)
+			return err
 		}
-		missing = cmp.Or(missing, refusal(resp.ErrorCode, "Describe on the transactional ids"))
 		for _, state := range resp.TransactionStates {
 			if bytes += entryBytes + len(state.TransactionalID); bytes > maxGroupBytes {
-				return listed, errors.New("the source has too many transactional ids")
+				return errors.New("the source has too many transactional ids")
 			}
 			listed = append(listed, listedCommit{id: state.TransactionalID, producerID: state.ProducerID, broker: broker})
 		}
-	}
-	return listed, missing
+		if broker == brokers[0] {
+			err = s.checkCommitsShown(t, broker, deadline)
+		}
+		return cmp.Or(err, refusal(resp.ErrorCode, "Describe on the transactional ids"))
+	})
+	return listed, err
 }
 
 // checkCommitsShown fails unless the link's user may describe any transactional id. A list silently leaves out the others.
-func (s *source) checkCommitsShown(t *serial.Task, on channel) error {
+func (s *source) checkCommitsShown(t *serial.Task, broker int32, deadline time.Time) error {
 	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"kserver.link.any.id"}}
-	resp, err := ask[*kmsg.DescribeTransactionsResponse](t, s, on, req)
+	resp, err := askBefore[*kmsg.DescribeTransactionsResponse](t, s, broker, req, deadline)
 	switch {
 	case err != nil || len(resp.TransactionStates) != 1:
 		return cmp.Or(err, errOmitted)
@@ -99,15 +123,17 @@ func (s *source) checkCommitsShown(t *serial.Task, on channel) error {
 	return nil
 }
 
-// newestFirst sorts commits so that a limit drops the least useful. Flink leaves a series of ids for each task, one for each
-// checkpoint, which differ in their last number. The newest of every series come first.
+// seriesOf returns a transactional id without its last number. Flink leaves such a series for each task, with an id for each checkpoint.
+func seriesOf(id string) string { return strings.TrimRight(id, "0123456789") }
+
+// newestFirst sorts commits so that a limit drops the least useful. The newest of every series come first.
 func newestFirst(listed []listedCommit) []listedCommit {
 	slices.SortFunc(listed, func(a, b listedCommit) int {
 		return cmp.Or(cmp.Compare(b.producerID, a.producerID), cmp.Compare(a.id, b.id))
 	})
 	seen := map[string]int{}
 	for i := range listed {
-		series := strings.TrimRight(listed[i].id, "0123456789")
+		series := seriesOf(listed[i].id)
 		listed[i].newer = seen[series]
 		seen[series]++
 	}
@@ -116,13 +142,14 @@ func newestFirst(listed []listedCommit) []listedCommit {
 }
 
 // describeCommits returns those of a broker's transactional ids whose state is still a completed commit.
-func (s *source) describeCommits(t *serial.Task, broker int32, ids []string) (commits []txn.ForeignCommit, missing error) {
-	on := channel{broker, commitsClass}
-	mayBump, err := s.bumpsEpochs(t, on)
+func (s *source) describeCommits(t *serial.Task, broker int32, ids []string, deadline time.Time) (
+	commits []txn.ForeignCommit, missing error,
+) {
+	mayBump, err := s.bumpsEpochs(t, broker, deadline)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := ask[*kmsg.DescribeTransactionsResponse](t, s, on, &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids})
+	resp, err := askBefore[*kmsg.DescribeTransactionsResponse](t, s, broker, &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}, deadline)
 	if err != nil || len(resp.TransactionStates) != len(ids) {
 		return nil, cmp.Or(err, errOmitted)
 	}
@@ -141,9 +168,9 @@ func (s *source) describeCommits(t *serial.Task, broker int32, ids []string) (co
 }
 
 // bumpsEpochs reports whether the source has transaction version 2.
-func (s *source) bumpsEpochs(t *serial.Task, on channel) (bool, error) {
+func (s *source) bumpsEpochs(t *serial.Task, broker int32, deadline time.Time) (bool, error) {
 	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "kserver", ClientSoftwareVersion: "link"}
-	resp, err := ask[*kmsg.ApiVersionsResponse](t, s, on, req)
+	resp, err := askBefore[*kmsg.ApiVersionsResponse](t, s, broker, req, deadline)
 	if err != nil {
 		return false, err
 	}
@@ -153,8 +180,8 @@ func (s *source) bumpsEpochs(t *serial.Task, on channel) (bool, error) {
 }
 
 // producersAmong returns the producer ids of the commits that the source shows in any of the partitions.
-func (s *source) producersAmong(t *serial.Task, routes []route, commits []txn.ForeignCommit) (map[int64]bool, error) {
-	const partitionsAtOnce = 16 // each may have thousands of producers
+func (s *source) producersAmong(t *serial.Task, routes []route, commits []txn.ForeignCommit, deadline time.Time) (map[int64]bool, error) {
+	const partitionsAtOnce = 64 // each may have thousands of producers
 	shown, byBroker := map[int64]bool{}, map[int32][]route{}
 	for _, c := range commits {
 		shown[c.ProducerID] = false
@@ -162,13 +189,9 @@ func (s *source) producersAmong(t *serial.Task, routes []route, commits []txn.Fo
 	for _, r := range routes {
 		byBroker[r.broker] = append(byBroker[r.broker], r)
 	}
-	deadline := s.m.now().Add(askTimeout / 2)
-	return shown, serial.Each(t, len(byBroker), slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
+	return shown, eachBroker(t, slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
 		for run := range slices.Chunk(byBroker[broker], partitionsAtOnce) {
-			if s.m.now().After(deadline) {
-				return errors.New("the source lists its producers too slowly")
-			}
-			if err := s.markProducers(t, broker, run, shown); err != nil {
+			if err := s.markProducers(t, broker, run, shown, deadline); err != nil {
 				return err
 			}
 		}
@@ -177,7 +200,7 @@ func (s *source) producersAmong(t *serial.Task, routes []route, commits []txn.Fo
 }
 
 // markProducers sets the entries of shown whose producers a broker has in the partitions.
-func (s *source) markProducers(t *serial.Task, broker int32, routes []route, shown map[int64]bool) error {
+func (s *source) markProducers(t *serial.Task, broker int32, routes []route, shown map[int64]bool, deadline time.Time) error {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for _, r := range routes {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != r.Topic {
@@ -186,7 +209,7 @@ func (s *source) markProducers(t *serial.Task, broker int32, routes []route, sho
 		last := &req.Topics[len(req.Topics)-1]
 		last.Partitions = append(last.Partitions, r.Index)
 	}
-	resp, err := ask[*kmsg.DescribeProducersResponse](t, s, channel{broker, commitsClass}, req)
+	resp, err := askBefore[*kmsg.DescribeProducersResponse](t, s, broker, req, deadline)
 	if err != nil {
 		return err
 	}

@@ -123,7 +123,7 @@ func (l *link) survey(c *catalog) (s survey) {
 	if ignored := l.source.tuning.Ignored; len(ignored) > 0 {
 		s.notice("", "", sentence(errors.New("settings of the link's file that have no effect: "+strings.Join(ignored, ", "))))
 	}
-	s.notice("", "", "users, quotas, transactional ids, settings of groups, and whatever the source hides from the link's user")
+	s.notice("", "", "users, quotas, open transactions, settings of groups, and whatever the source hides from the link's user")
 	return s
 }
 

@@ -63,27 +63,32 @@ func TestPromotionCarriesCompletedCommits(t *testing.T) {
 	committed := transactAsKafka3(t, from, "committed", commit, "orders")
 	aborted := transactAsKafka3(t, from, "aborted", abort, "orders")
 	open := transactAsKafka3(t, from, "open", nil, "unmirrored")
+	stays := transactAsKafka3(t, from, "stays", commit, "users")
+	elsewhere := transactAsKafka3(t, from, "elsewhere", commit, "unmirrored")
 	to := startBroker(t)
 	u := user{t, []string{cli.EnvBootstrap + "=" + to}}
 	u.run(exitOK, words("link create prod --topics orders,users --source "+from)...)
-	u.awaitMirrored(3 + 3 + 2*2) // each transaction has a record and a marker
+	u.awaitMirrored(3 + 3 + 3*2) // each transaction has a record and a marker
 
 	u.run(exitOK, words("link promote prod --topics orders --dry-run")...)
 	expectEndTxn(t, to, committed, unknown)
-	u.run(exitOK, words("link promote prod --topics orders")...)
+	u.contains(exitOK, "link promote prod --topics orders", "1 of producers that are long idle, or write to other topics")
 	expectEndTxn(t, to, committed, protocol.None)
 	expectEndTxn(t, to, aborted, unknown)
 	expectEndTxn(t, to, open, unknown)
+	expectEndTxn(t, to, stays, unknown) // it may begin another transaction at the source, in the same epoch
+	expectEndTxn(t, to, elsewhere, unknown)
 
 	// Forgotten producers write past the cut of orders.
 	late := transactAsKafka3(t, from, "committed", commit, "orders")
 	split := transactAsKafka3(t, from, "split", commit, "orders", "users")
 	whole := transactAsKafka3(t, from, "whole", commit, "users")
-	u.awaitMirrored(3 + 3 + 4*2)
-	u.contains(exitOK, "link promote prod", "1 may have records that the mirrors lack", "a new uid for the sink")
+	u.awaitMirrored(3 + 3 + 5*2)
+	u.contains(exitOK, "link promote prod", "1 may have records that the promoted topics lack", "a new uid for the sink")
 	expectEndTxn(t, to, late, unknown)
 	expectEndTxn(t, to, split, unknown)
 	expectEndTxn(t, to, whole, protocol.None)
+	expectEndTxn(t, to, stays, protocol.None)
 }
 
 func TestCommitsThatAreNotCarriedAreNamed(t *testing.T) {
