@@ -131,7 +131,8 @@ step_format() {
 	local wrong
 	wrong=$(files '*.go' | xargs -r gofmt -l)
 	[ -z "$wrong" ] || { echo "not formatted, run gofmt -w on:"; echo "$wrong"; return 1; }
-	wrong=$(git diff --unified=0 "$(base_commit)" -- '*.go' | awk '/^\+\+\+ / { file = substr($2, 3) } /^\+/ && length > 141 { print file }')
+	wrong=$(git diff --unified=0 "$(base_commit)" -- '*.go' ':!cluster/api/handlers/table.go' | # it has one line for each request
+		awk '/^\+\+\+ / { file = substr($2, 3) } /^\+/ && length > 141 { print file }')
 	[ -z "$wrong" ] || { echo "changed lines are wider than 140 columns in:"; uniq <<<"$wrong"; return 1; }
 	files '*.sh' .ci/run | xargs -r -n 1 bash -n
 }

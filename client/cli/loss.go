@@ -179,7 +179,9 @@ func (cc *clusterClient) inheritances(ctx context.Context, broker string, change
 }
 
 // brokerValues is inheritances for the values of some settings of the brokers themselves.
-func (cc *clusterClient) brokerValues(ctx context.Context, broker string, change configChange, keys ...string) (found []inheritance, _ error) {
+func (cc *clusterClient) brokerValues(ctx context.Context, broker string, change configChange, keys ...string) (
+	found []inheritance, _ error,
+) {
 	m, err := cc.adm.BrokerMetadata(ctx)
 	if err != nil {
 		return nil, err

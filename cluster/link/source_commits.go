@@ -149,7 +149,8 @@ func (s *source) describeCommits(t *serial.Task, broker int32, ids []string, dea
 	if err != nil {
 		return nil, err
 	}
-	resp, err := askBefore[*kmsg.DescribeTransactionsResponse](t, s, broker, &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}, deadline)
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}
+	resp, err := askBefore[*kmsg.DescribeTransactionsResponse](t, s, broker, req, deadline)
 	if err != nil || len(resp.TransactionStates) != len(ids) {
 		return nil, cmp.Or(err, errOmitted)
 	}
