@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/client"
+	"kserver/internal/lag"
 )
 
 // noon is a fixed time in a zone other than UTC.
@@ -125,7 +126,7 @@ func TestClientTextCannotControlTheTerminal(t *testing.T) {
 
 func TestUnknownLagIsNotPrintedAsZero(t *testing.T) {
 	var out strings.Builder
-	if err := (groupDescription{Offsets: []groupOffset{{Topic: "t"}}, lagGaps: newLagGaps(0, 0, 1)}).print(&out); err != nil {
+	if err := (groupDescription{Offsets: []groupOffset{{Topic: "t"}}, lagGaps: newLagGaps(lag.Summary{}, 0, 1)}).print(&out); err != nil {
 		t.Fatal(err)
 	}
 	if want := "lag          -\nbehind       -\nnote         unknown in 1 partition\n"; !strings.Contains(out.String(), want) {
