@@ -42,9 +42,15 @@ func NewTopic(name string, id metadata.UUID, partitions int) *metadata.Topic {
 // Host applies a topic, and returns its partitions. They commit a write without a sync.
 func (b *Broker) Host(t *metadata.Topic) []*replica.Partition {
 	b.t.Helper()
+	return b.HostMirror(t, metadata.Mirror{})
+}
+
+// HostMirror is Host for a topic of a cluster link.
+func (b *Broker) HostMirror(t *metadata.Topic, mirror metadata.Mirror) []*replica.Partition {
+	b.t.Helper()
 	cfg := engine.DefaultLogConfig()
-	cfg.FlushMessages = 1 << 40
-	if err := b.Apply(t, replica.Settings{Log: cfg, MinISR: 1}, false); err != nil {
+	cfg.FlushMessages, cfg.Mirror = 1<<40, mirror.ReadOnly()
+	if err := b.Apply(t, replica.Settings{Log: cfg, MinISR: 1, Mirror: mirror}, false); err != nil {
 		b.t.Fatal(err)
 	}
 	hosted, _ := b.Topic(t.Name) // it has just been applied
