@@ -6,11 +6,6 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// thinned reports whether compaction has removed records from a batch.
-func thinned(b recordbatch.Batch) bool {
-	return b.Count() <= b.LastOffsetDelta() && !b.IsProducerReset()
-}
-
 // same reports whether the source's response for the last offset of a batch fits that batch. Compaction keeps only a batch's
 // offsets and producer, or removes it, so the answer may not be certain.
 func same(own, theirs recordbatch.Batch) (equal, certain bool) {
@@ -23,7 +18,7 @@ func same(own, theirs recordbatch.Batch) (equal, certain bool) {
 		return true, true
 	case own.Count() == 0 && !own.HasProducerID(): // it may be a placeholder
 		return true, false
-	case sameBase && (thinned(own) || thinned(theirs) || own.HasDeleteHorizon() || theirs.HasDeleteHorizon()):
+	case sameBase && (own.Thinned() || theirs.Thinned() || own.HasDeleteHorizon() || theirs.HasDeleteHorizon()):
 		return own.ProducerID() == theirs.ProducerID() && own.ProducerEpoch() == theirs.ProducerEpoch() &&
 			own.BaseSequence() == theirs.BaseSequence(), own.HasProducerID()
 	}

@@ -5,71 +5,98 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
-	"time"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
-	"kserver/engine/producer"
 	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
 )
 
-const (
-	// firstCopyGrace is how long a first copy may take whatever delete.retention.ms says. Otherwise a topic whose
-	// tombstones live too briefly for any consumer could never be copied.
-	firstCopyGrace = 10 * time.Second
-	// maxSilence is how long the source may send nothing for offsets below its end.
-	maxSilence = 10 * time.Second
-)
-
-// cursor decides what an uninterrupted series of fetches appends to a mirror. Its methods block on the disk.
+// cursor decides what an uninterrupted series of fetches appends to a mirror. Its methods block on the disk. This file has the phases,
+// and cursor_gaps.go the offsets for which the source has no record. The scripts in testdata/cursor show both.
 type cursor struct {
 	log *replica.Mirror
-	// next is the first offset that is still to be copied. It is past the log end while the records before it are being skipped.
+	terms
+	findings
+
+	// next is the first offset that is still to be copied.
 	next int64
+	// first is the offset at which this cursor has begun a new copy or ended a skip, or 0. Its batch may have earlier records.
+	first int64
 	// last is the header of the mirror's last batch, until the source's has been compared with it.
 	last recordbatch.Batch
+	// rebuilds means that the source has sent the mirror's last record in a batch with other boundaries.
+	rebuilds bool
+	gaps
+}
+
+// terms is what the fetcher tells a cursor.
+type terms struct {
+	// start and end are the offsets of the source.
+	start, end int64
+	// compacted means that the source compacts the topic.
+	compacted bool
+	// safeUntilMs is the time until which the source has all tombstones and markers that the mirror lacks.
+	safeUntilMs int64
+	// gapless means that no gap is accepted, because a follower sends the batches.
+	gapless bool
+	// skipDeleted lets the mirror pass what the source no longer has.
+	skipDeleted bool
+	// firstCopy means that the partition has never caught up.
+	firstCopy bool
+	// stored is the history in the metadata. The cursor passes a late compaction, or skips in a first copy, only when that says so
+	// too. Otherwise a crash or an election would leave the omission unnamed.
+	stored metadata.MirrorHistory
+}
+
+// findings is what a cursor tells its partition, which keeps it for the next cursor.
+type findings struct {
 	// unverified means that the cursor has continued without proof since its last report.
 	unverified bool
 	// late means that it has met a compaction after safeUntilMs since then.
 	late bool
-	// stored is the history in the metadata. The cursor passes a late compaction, or skips in a first copy, only when that says so
-	// too. Otherwise a crash or an election would leave the omission unnamed.
-	stored metadata.MirrorHistory
-	// rebuilds means that the source has sent the mirror's last record in a batch with other boundaries.
-	rebuilds bool
 	// wasShort means that the source has ended before the mirror since the last comparison, so only a certain match counts.
 	wasShort bool
-	// start and end are the offsets of the source.
-	start, end int64
-	// first is the offset at which this cursor has begun a new copy or ended a skip, or 0. Its batch may have earlier records.
-	first     int64
-	compacted bool
-	// sparse means that gaps are accepted without compaction. doubted is the offset after the last that was missing once.
-	sparse  bool
-	doubted int64
-	// unproven holds the open transactions whose first batch must still be found at the source before a gap is accepted.
-	unproven []producer.Info
-	// gapless means that no gap is accepted, because a follower sends the batches.
-	gapless bool
-	// safeUntilMs is the time until which the source has all tombstones and markers that the mirror lacks.
-	safeUntilMs int64
-	// withheld is the source's end when it began to send nothing although it has more.
-	withheld sighting
-	// skipDeleted lets the mirror pass what the source no longer has.
-	skipDeleted bool
-	// firstCopy means that the partition has never caught up. firstEnd and overtakenAt are as in metadata.MirrorHistory.
-	firstCopy             bool
+	// firstEnd and overtakenAt are as in metadata.MirrorHistory.
 	firstEnd, overtakenAt int64
+}
+
+// phase says what the next response is for. seek begins in any but proving.
+//
+//	comparing ──compareLast──> copying <──skipTo── skipping
+//	                            │   ^
+//	                     doubtGap   proveTxn
+//	                            v   │
+//	                           proving
+type phase int8
+
+const (
+	comparing phase = iota // the source must send the mirror's last batch again
+	proving                // it must send the first batch of each open transaction, before a gap is accepted
+	skipping               // the records between the mirror's end and next are left out
+	copying
+)
+
+func (p phase) String() string { return [...]string{"comparing", "proving", "skipping", "copying"}[p] }
+
+func (c *cursor) phase() phase {
+	switch {
+	case c.last != nil:
+		return comparing
+	case len(c.unproven) > 0:
+		return proving
+	case c.next > c.log.Log().LogEndOffset():
+		return skipping
+	}
+	return copying
 }
 
 // offset returns the offset to fetch.
 func (c *cursor) offset() int64 {
-	switch {
-	case c.last != nil:
+	switch c.phase() {
+	case comparing:
 		return c.next - 1
-	case len(c.unproven) > 0:
+	case proving:
 		return max(c.unproven[0].CurrentTxnStartOffset, c.start)
 	}
 	return c.next
@@ -84,7 +111,8 @@ func (c *cursor) seek(first int64) (err error) {
 	if own == 0 {
 		c.firstEnd = c.end
 	}
-	switch c.next = max(own, c.start); {
+	c.next = max(own, c.start)
+	switch {
 	case c.log.HighWatermark() < own:
 		return errUnreplicated
 	case own == 0 && first >= c.start:
@@ -92,12 +120,8 @@ func (c *cursor) seek(first int64) (err error) {
 	case c.end < own:
 		c.wasShort = true
 		return stopf("the source ends at offset %d and the mirror at %d, so it has lost records or was created again"+copyAgain, c.end, own)
-	case c.start > own && c.firstCopy && c.log.CheckTrim() == nil: // a link that was created now would begin there too
-		if c.overtakenAt = c.start; c.stored.OvertakenAt == 0 && !c.skipDeleted {
-			return errOvertaken
-		}
-	case c.start > own && !c.skipDeleted:
-		return stopf("the source has deleted offsets %d to %d before they were copied"+skipAdvice, own, c.start-1)
+	case c.start > own:
+		return c.admitDeletion(own)
 	case c.start < own && !planted.Is(planted.MirrorTrustsSource):
 		c.last, err = c.log.LastBatch(recordbatch.HeaderSize)
 		c.unverified = c.last == nil && c.log.Log().LogStartOffset() < own // local compaction has removed it
@@ -105,13 +129,15 @@ func (c *cursor) seek(first int64) (err error) {
 	return err
 }
 
-// take appends the batches of a response, up to the first that it cannot accept.
+// take handles a response. It appends the batches up to the first that it cannot accept.
 func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error {
 	first, rest, err := c.parse(batches)
 	if first == nil {
 		return err
 	}
-	if c.withheld = (sighting{}); c.last != nil {
+	c.withheld = sighting{}
+	switch c.phase() {
+	case comparing:
 		if err := c.compareLast(first); err != nil {
 			return err
 		}
@@ -119,20 +145,21 @@ func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error
 			batches = rest
 		}
 		return c.take(g, batches, nowMs)
-	}
-	if len(c.unproven) > 0 {
+	case proving:
 		return c.proveTxn(first)
-	}
-	if err := c.skipTo(g, min(c.next, first.BaseOffset())); err != nil {
-		return err
+	case skipping:
+		if err := c.skipTo(g, min(c.next, first.BaseOffset())); err != nil {
+			return err
+		}
 	}
 	if first.BaseOffset() < c.next {
 		return c.takeTail(g, first, rest, nowMs)
 	}
-	if err := c.admit(first, c.next, nowMs); errors.Is(err, errGap) {
+	switch err := c.admit(first, c.next, nowMs); {
+	case errors.Is(err, errGap):
 		c.doubtGap()
 		return nil
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
 	next := first.NextOffset()
@@ -154,7 +181,8 @@ func (c *cursor) compareLast(theirs recordbatch.Batch) error {
 		}
 		equal, certain = c.rebuilds, !c.wasShort // a producer may have sent that one record again
 	}
-	if c.unverified = !certain; !equal || (!certain && c.wasShort) {
+	c.unverified = !certain
+	if !equal || (!certain && c.wasShort) {
 		return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
 	}
 	c.last = nil
@@ -231,130 +259,18 @@ func errMisplaced(b recordbatch.Batch, next int64) error {
 	return stopf("the source sends a batch at offset %d instead of %d", b.BaseOffset(), next)
 }
 
-// admit says why b cannot follow a log that ends at next.
-func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
-	switch gap := b.BaseOffset() > next; {
-	case b.BaseOffset() < next || gap && b.BaseOffset() >= c.end: // the checksum does not cover the offset
-		return errMisplaced(b, next)
-	case gap && c.gapless:
-		return errFollowerGap
-	case gap && !c.compacted && !c.sparse:
-		return errGap
-	case (gap || thinned(b)) && (c.compacted || c.sparse):
-		beginsTxn := b.BaseOffset() == next+1 && b.IsTransactional() && !thinned(b)
-		c.unverified = c.unverified || !(c.compacted || beginsTxn)
-		return c.admitCompaction(next, nowMs)
-	}
-	return nil
-}
-
-const needsUpgrade = ", for which all nodes must be upgraded"
-
-var (
-	errGap       = errors.New("a topic that is not compacted has a gap")
-	errLate      = errors.New("its first copy has outlasted delete.retention.ms: it waits to be marked as unverified" + needsUpgrade)
-	errOvertaken = errors.New("the source's retention has overtaken its first copy: it waits for that to be noted" + needsUpgrade)
-)
-
-// doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was compacted once, or the source is
-// Redpanda, which begins each transaction with an offset that it never sends. Compaction removes a marker only after all records
-// of its transaction, so the gap ends no transaction whose first batch is still there.
-func (c *cursor) doubtGap() {
-	if c.sparse, c.doubted = c.doubted == c.next+1, c.next+1; c.sparse && !c.skipDeleted {
-		c.unproven = c.log.Log().OpenTxns()
-	}
-}
-
-// proveTxn takes the source's response for the first offset of an open transaction.
-func (c *cursor) proveTxn(b recordbatch.Batch) error {
-	if b.BaseOffset() > c.offset() || b.Count() == 0 || b.ProducerID() != c.unproven[0].ProducerID {
-		return stopf("the source leaves out offset %d, which may end an open transaction"+skipAdvice, c.next)
-	}
-	c.unproven = c.unproven[1:]
-	return nil
-}
-
-func (c *cursor) admitCompaction(offset, nowMs int64) error {
-	if nowMs <= c.safeUntilMs || planted.Is(planted.MirrorMissesTombstones) {
-		return nil
-	}
-	// A tombstone goes in a later compaction than the records that it deletes, and that rarely begins without new records.
-	if c.end == c.firstEnd {
-		if c.late = true; !c.stored.MayReviveKeys() {
-			return errLate
-		}
-		return nil
-	}
-	return finalf("the mirror was behind for longer than delete.retention.ms, and the source has compacted offset %d, "+
-		"so deleted keys could survive", offset)
-}
-
-// skipTo completes a skip at the start of a batch. The markers of open transactions may be among the skipped records, so
-// it removes the older records, as the source has, and resets the producers.
-func (c *cursor) skipTo(g *replica.AppendGroup, offset int64) error {
-	own := c.log.Log().LogEndOffset()
-	if offset <= own {
-		c.next = own
-		return nil
-	}
-	if err := c.log.CheckTrim(); err != nil && own > c.log.Log().LogStartOffset() {
-		return fmt.Errorf("cannot skip to offset %d: %w", offset, err)
-	}
-	if err := c.log.FollowStart(own); err != nil {
-		return err
-	}
-	c.first = c.next // even a protected mirror must start after the reset, which clients cannot all read
-	return c.append(g, recordbatch.NewProducerReset(offset-1), offset)
-}
-
-// idle handles a response without records for this partition. If it had records of others, it may only have lacked the space.
-// Even empty responses prove no gap, because a busy source sends them too, so only an operator can let a mirror pass. Kafka and
-// kserver need no such help: compaction leaves a batch at their end.
-func (c *cursor) idle(g *replica.AppendGroup, empty bool, nowMs int64) error {
-	const silent = "the source ends at offset %d, but sends nothing for offset %d"
-	switch {
-	case c.offset() >= c.end:
-		return c.skipTo(g, c.next)
-	case c.withheld.ms == 0:
-		c.withheld = sighting{c.end, nowMs}
-		return nil
-	case !empty || nowMs < inMs(c.withheld.ms, maxSilence):
-		return nil
-	case !c.compacted:
-		return fmt.Errorf(silent, c.end, c.offset())
-	case !c.skipDeleted:
-		return fmt.Errorf(silent+": if compaction has removed the rest, use kserver link alter --skip-deleted", c.end, c.offset())
-	}
-	end := c.withheld.end
-	if c.last, c.unverified, c.withheld = nil, true, (sighting{}); end <= c.next {
-		return nil
-	}
-	if err := cmp.Or(c.skipTo(g, c.next), c.admitCompaction(c.next, nowMs)); err != nil {
-		return err
-	}
-	return c.append(g, recordbatch.NewPlaceholder(end-1), end)
-}
-
 // followStart applies the source's start, once the source is known to have the same log.
 func (c *cursor) followStart() error {
 	start := c.start
-	if c.last != nil || start <= c.log.Log().LogStartOffset() || start > c.next {
+	if c.phase() == comparing || start <= c.log.Log().LogStartOffset() || start > c.next {
 		return nil
 	}
 	if protected := c.log.CheckTrim() != nil; protected {
 		c.log.Log().SetSourceStart(start) // the records go when they are also past the mirror's own retention
-		if start = c.first; start <= c.log.Log().LogStartOffset() {
-			return nil
-		}
+		start = c.first
+	}
+	if start <= c.log.Log().LogStartOffset() {
+		return nil
 	}
 	return c.log.FollowStart(start)
-}
-
-// tombstoneLife returns delete.retention.ms in milliseconds, or Kafka's default.
-func tombstoneLife(settings map[string]string) int64 {
-	ms, err := strconv.ParseInt(settings["delete.retention.ms"], 10, 64)
-	if err != nil {
-		return (24 * time.Hour).Milliseconds()
-	}
-	return min(ms, math.MaxInt64/2)
 }

@@ -28,8 +28,8 @@
 //  8. A schema id never gets a second meaning: the source's schemas are mirrored or named, and new ids avoid the source's.
 //  9. A repeated EndTxn is confirmed only if the source has completed that commit, and the mirrors have all its records.
 //
-// cursor.go and followers.go have rules 1 to 4, stalls.go rule 5, topics.go, acls.go and leftovers.go rule 6, omissions.go
-// rule 7, schemas.go rule 8, and commits.go rule 9.
+// cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, stalls.go rule 5, topics.go, acls.go and leftovers.go rule 6,
+// omissions.go rule 7, schemas.go rule 8, and commits.go rule 9.
 //
 // # Promotion
 //

@@ -62,7 +62,8 @@ func (e *feed) receive(g *replica.AppendGroup, data *kmsg.FetchResponseTopicPart
 // report tells the partition about the response to a request from the time sentMs.
 func (e *feed) report(sentMs int64) {
 	p := e.p
-	if e.unverified && e.last == nil {
+	compared := e.phase() != comparing
+	if e.unverified && compared {
 		p.history.Doubts, e.unverified = p.history.Doubts+1, false
 	}
 	if e.late {
@@ -81,13 +82,14 @@ func (e *feed) report(sentMs int64) {
 	} else if e.grew {
 		p.apart = false
 	}
-	if e.last == nil {
-		if p.wasShort = false; e.next >= e.end {
+	if compared {
+		p.wasShort = false
+		if e.next >= e.end {
 			p.history.CaughtUp = 1
 		}
 		p.saw(sighting{e.end, cmp.Or(e.confirmedMs, sentMs)})
 	}
-	if e.last == nil && !p.final() && (e.grew || e.next >= e.end) {
+	if compared && !p.final() && (e.grew || e.next >= e.end) {
 		p.problem = nil
 		p.backoff.Reset()
 	}

@@ -78,8 +78,7 @@ func hasGap(batches []byte, from int64) bool {
 		if err != nil { // the end, or a batch that will not be appended
 			return false
 		}
-		thinned := b.Count() <= b.LastOffsetDelta() && !b.IsProducerReset() // a failover of a mirror may append one, which never had records
-		if b.BaseOffset() > from || thinned {
+		if b.BaseOffset() > from || b.Thinned() {
 			return true
 		}
 		batches, from = rest, b.NextOffset()

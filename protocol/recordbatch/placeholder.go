@@ -26,3 +26,6 @@ func NewProducerReset(offset int64) Batch {
 
 // IsProducerReset reports whether b is from NewProducerReset. It needs only the header.
 func (b Batch) IsProducerReset() bool { return b.Count() == 0 && b.BaseTimestamp() == resetTimestamp }
+
+// Thinned reports whether compaction has removed records from b. A producer reset never had any. It needs only the header.
+func (b Batch) Thinned() bool { return b.Count() <= b.LastOffsetDelta() && !b.IsProducerReset() }
