@@ -36,15 +36,20 @@ const (
 	Declined                      // its settings switch tiering or uploads off
 )
 
-// ProtectionOf judges a topic's overrides. compacts says whether the brokers' log.cleanup.policy has compact.
-func ProtectionOf(overrides map[string]string, compacts bool) Protection {
+// Compacts reports whether a topic with these overrides is compacted. byDefault says whether the brokers' log.cleanup.policy has compact.
+func Compacts(overrides map[string]string, byDefault bool) bool {
 	if policy, own := overrides[keyCleanupPolicy]; own {
-		compacts = strings.Contains(policy, "compact")
+		return strings.Contains(policy, "compact")
 	}
+	return byDefault
+}
+
+// ProtectionOf judges a topic's overrides. compactsByDefault is as for Compacts.
+func ProtectionOf(overrides map[string]string, compactsByDefault bool) Protection {
 	switch _, decided := overrides[keyRemoteStorage]; {
 	case Tiered(overrides) && isTrue(overrides[keyCopyDisable]):
 		return Declined
-	case Tiered(overrides) || compacts:
+	case Tiered(overrides) || Compacts(overrides, compactsByDefault):
 		return Protected
 	case decided:
 		return Declined

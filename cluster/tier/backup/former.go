@@ -2,8 +2,8 @@ package backup
 
 import (
 	"slices"
-	"strings"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 	"kserver/protocol/operations"
@@ -21,7 +21,7 @@ func (s *Service) pruneFormerSnapshots() error {
 		}
 		id, err := metadata.ParseUUID(name)
 		t, exists := s.cfg.Image().TopicByID(id)
-		if err != nil || !exists || t.Internal || Compacts(t.Configs, s.cfg.Defaults()) {
+		if err != nil || !exists || t.Internal || configs.Compacts(t.Configs, s.cfg.Defaults().Compact) {
 			continue
 		}
 		if points == nil {
@@ -62,12 +62,4 @@ func (s *Service) pruneVersions(p manifest.Partition, marks []operations.Mark) e
 	}
 	_, err = w.commit()
 	return err
-}
-
-// Compacts reports whether a topic with the given settings is compacted.
-func Compacts(settings map[string]string, defaults Defaults) bool {
-	if policy, own := settings["cleanup.policy"]; own {
-		return strings.Contains(policy, "compact")
-	}
-	return defaults.Compact
 }

@@ -106,7 +106,7 @@ var allowed = []rule{
 	{"cluster/tier/cache", []string{"cluster/tier/manifest", "engine/...", "pagecache", "protocol/recordbatch"}},
 	{"cluster/tier/reader", []string{"cluster/replica", "cluster/tier/cache", "cluster/tier/manifest", "engine/..."}},
 	{"cluster/tier/backup", []string{
-		"cluster/metadata", "cluster/replica", "cluster/tier/bucket", "cluster/tier/manifest", "engine/...", "protocol/...",
+		"cluster/configs", "cluster/metadata", "cluster/replica", "cluster/tier/bucket", "cluster/tier/manifest", "engine/...", "protocol/...",
 	}},
 	{"cluster/tier", []string{
 		"cluster/metadata", "cluster/replica", "cluster/replica/fetcher", "cluster/tier/backup", "cluster/tier/bucket",

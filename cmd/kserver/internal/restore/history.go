@@ -179,7 +179,7 @@ func (r *Restorer) topicsAt(ctx context.Context, m *backup.Metadata, point *back
 			t.Configs = withPolicy(t.Configs, true)
 		}
 		hasSnapshot := func(m operations.Mark) bool { return m.Snapshot != 0 }
-		if !backup.Compacts(t.Configs, *cmp.Or(m.Defaults, &backup.Defaults{})) && slices.ContainsFunc(point.Topics[t.ID], hasSnapshot) {
+		if !configs.Compacts(t.Configs, m.Defaults != nil && m.Defaults.Compact) && slices.ContainsFunc(point.Topics[t.ID], hasSnapshot) {
 			report.warnf("topic %s gets cleanup.policy=compact, because it was compacted at the recovery point", t.Name)
 			t.Configs = withPolicy(t.Configs, false)
 		}
