@@ -53,8 +53,9 @@ var deviations = []Deviation{
 	{Key: "socket.receive.buffer.bytes", Ours: "-1", Kafka: "102400",
 		Reason: "OS auto-tuning performs better on both low-latency and high-latency links"},
 	{Key: "broker.session.timeout.ms", Ours: "1200", Kafka: "9000", Notable: true,
-		Reason: "partitions of an unreachable broker get a new leader sooner; if the key is not set, a broker gets up to Kafka's 9000 " +
-			"while other brokers hear from it, it is overloaded or it takes acks=0 or 1, and more if its heartbeat interval needs that"},
+		Reason: "partitions of an unreachable broker get a new leader sooner. Unless the key is set, the timeout grows to 9000 for a " +
+			"broker that other brokers still hear from, that is overloaded, or that takes acks=0 or 1. It also grows with a broker's " +
+			"heartbeat interval"},
 	{Key: "broker.heartbeat.interval.ms", Ours: "400", Kafka: "2000",
 		Reason: "the shorter broker.session.timeout.ms needs more frequent heartbeats"},
 	{Key: "leader.imbalance.check.interval.seconds", Ours: "5", Kafka: "300", Notable: true,

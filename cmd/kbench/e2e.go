@@ -29,5 +29,6 @@ With --backlog, the consumers pause after the warm-up until they lag by that muc
 		},
 	}
 	o.register(cmd.Flags(), 0, 0)
+	cmd.Flags().Lookup("batch-size").DefValue = "16 KiB, or 0 with the raw driver"
 	return cmd
 }

@@ -50,6 +50,7 @@
 //
 //	<!-- before: COMMANDS -->    run hidden commands, for example to create a topic that the page assumes
 //	<!-- cluster: PAGE -->       install the first "on" block of another page, and start its nodes as services
+//	<!-- node: PAGE FROM TO -->  install on the machine TO the settings that another page installs on FROM
 //	<!-- settings: PAGE -->      let "added" blocks add to the first "on" block of another page
 //	<!-- stop -->                press Ctrl-C in the most recently opened terminal
 //	<!-- stop all -->            press Ctrl-C in all terminals

@@ -120,6 +120,9 @@ func (r *reader) follow(p *page) {
 			r.installOn(strings.Fields(b.argument), b.text)
 		case b.mark == "edited":
 			r.editOn(strings.Fields(b.argument), b.text)
+		case b.mark == "node":
+			words := strings.Fields(b.text)
+			r.installLike(where, filepath.Join(filepath.Dir(p.path), words[0]), words[1], words[2])
 		case b.mark == "cluster":
 			r.startClusterOf(where, filepath.Join(filepath.Dir(p.path), strings.TrimSpace(b.text)))
 		case b.mark == "settings":

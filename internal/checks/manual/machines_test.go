@@ -46,13 +46,29 @@ func TestSettingsAreStarted(t *testing.T) {
 func (r *reader) installOn(machines []string, settings string) {
 	r.t.Helper()
 	for _, host := range machines {
-		own := numbered.ReplaceAllString(settings, "${1}"+host[strings.LastIndex(host, "-")+1:])
-		own = advertised.ReplaceAllStringFunc(own, func(line string) string { return strings.ReplaceAll(line, machines[0], host) })
-		own = strings.NewReplacer("//:", "//"+host+":", "127.0.0.1", host).Replace(own)
-		own = systemPath.ReplaceAllString(own, "${1}"+host+"${2}")
-		r.install(r.rootOf(host))
-		r.write(filepath.Join(r.rootOf(host), settingsFile), r.address.toReader.Replace(own))
+		r.installAs(machines[0], host, settings)
 	}
+}
+
+// installLike installs on a machine the settings that another page gives to the machine model.
+func (r *reader) installLike(where, path, model, host string) {
+	r.t.Helper()
+	blocks := pages(r.t, path)[0].blocks
+	i := slices.IndexFunc(blocks, func(b block) bool { return b.mark == "installed" && strings.HasPrefix(b.argument, model) })
+	if i < 0 {
+		r.t.Fatalf("%s: %s installs nothing on %s", where, path, model)
+	}
+	r.installAs(model, host, blocks[i].text)
+}
+
+func (r *reader) installAs(model, host, settings string) {
+	r.t.Helper()
+	own := numbered.ReplaceAllString(settings, "${1}"+host[strings.LastIndex(host, "-")+1:])
+	own = advertised.ReplaceAllStringFunc(own, func(line string) string { return strings.ReplaceAll(line, model, host) })
+	own = strings.NewReplacer("//:", "//"+host+":", "127.0.0.1", host).Replace(own)
+	own = systemPath.ReplaceAllString(own, "${1}"+host+"${2}")
+	r.install(r.rootOf(host))
+	r.write(filepath.Join(r.rootOf(host), settingsFile), r.address.toReader.Replace(own))
 }
 
 // rootOf returns the directory that holds a machine's files.

@@ -38,7 +38,7 @@ type block struct {
 
 var (
 	comment = regexp.MustCompile(`(?s)^\s*<!--\s*(serves|fails|checkout|built checkout|stop all|stop|added|` +
-		`(?:file|on|installed|edited|cluster|settings|not run|before):)\s*(.*?)\s*-->\s*$`)
+		`(?:file|on|installed|edited|node|cluster|settings|not run|before):)\s*(.*?)\s*-->\s*$`)
 	markdown  = goldmark.New(goldmark.WithExtensions(extension.GFM), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
 	languages = []string{"", "sh", "properties"}
 )
@@ -95,7 +95,7 @@ func parse(t *testing.T, path, source string) *page {
 				break
 			}
 			mark, argument = strings.TrimSuffix(m[1], ":"), m[2]
-			if slices.Contains([]string{"before", "cluster", "settings", "stop", "stop all", "checkout", "built checkout"}, mark) {
+			if slices.Contains([]string{"before", "node", "cluster", "settings", "stop", "stop all", "checkout", "built checkout"}, mark) {
 				p.blocks = append(p.blocks, block{p.lineOf(n.Lines()), "sh", argument + "\n", mark, ""})
 				mark, argument = "", ""
 			}
