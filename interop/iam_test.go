@@ -85,12 +85,7 @@ sasl.client.callback.handler.class=software.amazon.msk.auth.iam.IAMClientCallbac
 		run(true, linkPlain, suite.spec.Binary, "topic", "list")
 	}
 
-	kbench := filepath.Join(t.TempDir(), "kbench")
-	build := exec.CommandContext(source.ctx, "go", "build", "-trimpath", "-o", kbench, "./cmd/kbench")
-	build.Dir, build.Env = "..", append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build kbench: %v\n%s", err, out)
-	}
+	kbench := buildKbench(t)
 	for _, driver := range []string{"real", "raw"} {
 		before := front.produced.Load()
 		run(true, "", kbench, "produce", "--driver", driver, "--temporary-topic", "--rate", "100kB/s", "--warm-up", "0s", "-d", "1s")

@@ -24,7 +24,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The tests of groups, transactions and logins by real clients.
 clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
 # The tests that do not depend on the I/O back-end: administration, files, and clusters with brokers of Kafka.
-once='^Test(Adopt|AmongKafka|CommandsOnKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|SecretsChange|SelfOperation|StreamsStaticMember|StreamsThroughCrashes|Tool|Upgrade)'
+once='^Test(Adopt|AmongKafka|CommandsOnKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|RecordAndReplay|SecretsChange|SelfOperation|StreamsStaticMember|StreamsThroughCrashes|Tool|Upgrade)'
 # The migrations from Kafka, which run alone, and the one of them that the step migration runs.
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
