@@ -117,7 +117,7 @@ func number(v float64) string {
 func parseNumber(text string) (float64, error) {
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(v >= 0 && v <= 1e12) {
-		return 0, errors.New("give a number that is not negative")
+		return 0, errors.New("give a number from 0 to 1e12")
 	}
 	return v, nil
 }

@@ -326,7 +326,7 @@ func TestFiguresOfAResult(t *testing.T) {
 	one := latency.Summary{Count: 1}
 	flow := report.Flow{RecordsPerSecond: 1, BytesPerSecond: 1, Latency: one}
 	full, err := json.Marshal(map[string]any{
-		"capacity": report.Capacity{RecordsPerSecond: 1, BytesPerSecond: 1}, "backlog": report.Backlog{BytesPerSecond: 1},
+		"capacity": report.Capacity{RecordsPerSecond: 1, BytesPerSecond: 1, Times: 1}, "backlog": report.Backlog{BytesPerSecond: 1},
 		"produce": flow, "consume": flow, "end_to_end": map[string]int{"p50_ns": 1, "p99_ns": 1, "p999_ns": 1}, "client": report.Cost{},
 		"broker":        report.Cost{CPUPerGB: 1, CPUPerMillion: 1, MaxRSSBytes: 1},
 		"whole_machine": report.Cost{CPUPerGB: 1, CPUPerMillion: 1},

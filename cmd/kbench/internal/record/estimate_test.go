@@ -1,0 +1,95 @@
+package record
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"kserver/protocol/recordbatch"
+)
+
+func TestEstimateKeys(t *testing.T) {
+	for _, tt := range []struct {
+		keys, records int
+		exponent      float64
+	}{{1, 100, 0}, {10, 1000, 0}, {5000, 5000, 0}, {100_000, 5000, 0}, {100, 5000, 1}, {10_000, 20_000, 0.8}, {1000, 50_000, 1.3}} {
+		sums := make([]float64, tt.keys+1)
+		for rank := 1; rank <= tt.keys; rank++ {
+			sums[rank] = sums[rank-1] + math.Pow(float64(rank), -tt.exponent)
+		}
+		for seed := range uint64(5) {
+			rng, sample := rand.New(rand.NewPCG(seed, 0)), map[uint64]int32{}
+			for range tt.records {
+				rank, _ := slices.BinarySearch(sums, rng.Float64()*sums[tt.keys])
+				sample[uint64(rank)]++
+			}
+			keys, exponent := estimateKeys(sample)
+			if !(math.Abs(keys/float64(tt.keys)-1) < 0.25 && math.Abs(exponent-tt.exponent) < 0.1) {
+				t.Errorf("%+v with seed %d: %.0f keys, exponent %.2f", tt, seed, keys, exponent)
+			}
+		}
+	}
+	unique := map[uint64]int32{}
+	for key := range uint64(10_000) {
+		unique[key] = 1
+	}
+	if keys, exponent := estimateKeys(unique); keys < 1e7 || keys > maxDistinctKeys || exponent != 0 {
+		t.Errorf("keys that never repeat: %.0f keys, exponent %.2f", keys, exponent)
+	}
+}
+
+func TestCountTransactions(t *testing.T) {
+	at := func(ms int64, partition int) marker { return marker{ms: ms, partition: partition, weight: 1} }
+	for name, tt := range map[string]struct {
+		markers markers
+		want    float64
+	}{
+		"one in three partitions":   {markers{1: {at(5, 0), at(0, 1), at(9, 2)}}, 1},
+		"two, far apart":            {markers{1: {at(0, 0), at(500, 1)}}, 2},
+		"two in quick succession":   {markers{1: {at(0, 0), at(4, 0), at(1, 1), at(5, 1)}}, 2},
+		"two epochs":                {markers{1: {at(0, 0), {ms: 1, partition: 1, epoch: 1, weight: 1}}}, 2},
+		"two producers":             {markers{1: {at(0, 0)}, 2: {at(0, 1)}}, 2},
+		"samples of unequal weight": {markers{1: {{weight: 2}, {partition: 1, weight: 4}}}, 3},
+	} {
+		counted := newTally()
+		for _, own := range tt.markers {
+			for i := range own {
+				own[i].of = counted
+			}
+		}
+		if tt.markers.countTransactions(); counted.transactions != tt.want {
+			t.Errorf("%s: %v transactions, want %v", name, counted.transactions, tt.want)
+		}
+	}
+}
+
+func TestJoinUncompressed(t *testing.T) {
+	of := func(records float64, producers ...int64) *tally {
+		counted := newTally()
+		counted.records = records
+		for _, id := range producers {
+			counted.inRound[id] = true
+		}
+		counted.endRound()
+		return counted
+	}
+	zstd, none := class{codec: recordbatch.CodecZstd, idempotent: true}, class{idempotent: true}
+	for name, tt := range map[string]struct {
+		class  class
+		plain  *tally
+		joined bool
+	}{
+		"the same producers":   {none, of(5, 1, 2), true},
+		"most of them":         {none, of(5, 1, 2, 9), true},
+		"other producers":      {none, of(5, 1, 8, 9), false},
+		"producers without id": {class{}, of(5), false},
+		"transactions":         {class{idempotent: true, transactional: true}, of(5, 1), false},
+	} {
+		topic := &topic{tallies: map[class]*tally{zstd: of(10, 1, 2, 3), tt.class: tt.plain}}
+		topic.joinUncompressed()
+		if records := topic.tallies[zstd].records; (topic.tallies[tt.class] == nil) != tt.joined || (records == 15) != tt.joined {
+			t.Errorf("%s: %d classes, and %v records with zstd", name, len(topic.tallies), records)
+		}
+	}
+}

@@ -1,0 +1,165 @@
+package traffic
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// eachSeed runs a check with random numbers that repeat.
+func eachSeed(t *testing.T, check func(rng *rand.Rand)) {
+	for seed := uint64(0); seed < 300; seed++ {
+		if check(rand.New(rand.NewPCG(seed, 0))); t.Failed() {
+			t.Fatalf("with seed %d", seed)
+		}
+	}
+}
+
+func near(a, b float64) bool { return math.Abs(a-b) <= 1e-6*max(a, b) }
+
+// randomTraffic returns valid traffic whose numbers have few enough digits for its text.
+func randomTraffic(rng *rand.Rand) (all Traffic) {
+	count := func(n int) int { return 1 + rng.IntN(n) }
+	number := func() float64 { return float64(count(999)) / []float64{1, 10, 100}[rng.IntN(3)] }
+	list := func() Distribution {
+		return []Distribution{Constant(float64(count(99))), {{1, number()}, {float64(count(999)), number()}}}[rng.IntN(2)]
+	}
+	for i := range count(5) {
+		t := &Topics{Name: fmt.Sprint("t", i), Count: count(count(9)), Partitions: count(count(9)), Replicas: rng.IntN(4), Config: map[string]string{}}
+		for range rng.IntN(3) {
+			t.Groups, t.Skew, t.Config["cleanup.policy"] = append(t.Groups, count(20)), list(), "compact,delete"
+		}
+		for range rng.IntN(3) {
+			p := NewProducers()
+			p.Count, p.Rate, p.Size = count(20), number(), list()
+			if rng.IntN(2) == 0 {
+				p.Batch, p.Request, p.Codec, p.Ratio, p.Idempotent, p.Transaction = list(), float64(count(9)), "zstd", number(), true, number()
+				p.Keys, p.KeySize, p.KeySkew, p.Headers, p.HeaderSize = count(1e9), count(99), float64(count(20))/10, number(), count(99)
+			} else {
+				p.Acks = []string{"all", "1", "0"}[rng.IntN(3)]
+			}
+			t.Producers = append(t.Producers, p)
+		}
+		all = append(all, t)
+	}
+	return all
+}
+
+func TestTextRoundTrip(t *testing.T) {
+	eachSeed(t, func(rng *rand.Rand) {
+		all := randomTraffic(rng)
+		if again, err := ParseArgs(all.Args()); err != nil || !reflect.DeepEqual(again, all) {
+			t.Errorf("%q became %q, %v", all.Args(), again.Args(), err)
+		}
+	})
+}
+
+func parse(text string) error {
+	_, err := ParseArgs(strings.Split(strings.ReplaceAll(text, " ", separator), "\n"))
+	return err
+}
+
+func TestBadText(t *testing.T) {
+	const producers = "topics t\nproducers rate=1 size=1 "
+	for text, want := range map[string]string{
+		"topics":                              "need a name",
+		"topics count=2":                      "need a name",
+		"producers rate=1 size=1":             "must follow topics",
+		"topics t\ntopics t":                  "duplicate topics t",
+		"topics t colour=red":                 "unknown field colour",
+		"topics t count=1 count=2":            "each field once",
+		"topics t count":                      "as NAME=VALUE",
+		"topics t count=1.5":                  "count=1.5: invalid value",
+		"topics t count=1000 partitions=1000": "may have 100000 partitions",
+		"topics t count=4294967296 partitions=4294967296": "may have 100000 partitions",
+		"topics t count=60000\ntopics u count=60000":      "may have 100000 partitions",
+		"topics t skew=0":                     "skew needs",
+		"topics t groups=1,0":                 "a group must have",
+		"topics t groups=1,":                  "invalid value",
+		"topics t\nproducers rate=1e13":       "rate=1e13: give a number from 0 to 1e12",
+		"topics t\nproducers size=1":          "need a rate",
+		"topics t\nproducers rate=1 size=1e9": "a value may have",
+		"topics t\nproducers rate=1 size=1:0": "with their percentages",
+		producers + "batch=0.5":               "at least 1",
+		producers + "batch=1e6 headers=1000":  "a batch 1000000 records",
+		producers + "codec=brotli":            "brotli",
+		producers + "acks=2":                  "acks must be",
+		producers + "acks=1 transaction=5":    "need acks=all",
+		producers + "cleanup.policy=compact":  "unknown field",
+	} {
+		if err := parse(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestBadNumbers(t *testing.T) {
+	for _, bad := range []string{"NaN", "Inf", "-Inf", "-1", "1e13", "1e999", "99999999999999999999", "1:NaN", "x"} {
+		refused := func(line string, f field) {
+			if err := parse(line + " " + f.name + "=" + bad); err == nil || !strings.Contains(err.Error(), strings.TrimSuffix(f.name, "s")) {
+				t.Errorf("%s=%s: %v", f.name, bad, err)
+			}
+		}
+		for _, f := range newTopics("").fields() {
+			refused("topics t", f)
+		}
+		for _, f := range NewProducers().fields() {
+			others := slices.DeleteFunc([]string{"rate=1", "size=1"}, func(word string) bool { return word == f.name+"=1" })
+			refused("topics t\nproducers "+strings.Join(others, " "), f)
+		}
+	}
+}
+
+func TestScaledKeepsTheShape(t *testing.T) {
+	eachSeed(t, func(rng *rand.Rand) {
+		all, factor := randomTraffic(rng), 10*rng.Float64()
+		before, want := all.Args(), all.Totals()
+		got, few := all.Scaled(factor, 3, 2).Totals(), all.Scaled(1, 1e-3, 1e-3)
+		if !near(got.Rate, factor*want.Rate) || !near(got.Bytes, factor*want.Bytes) || !near(got.Consumed, factor*want.Consumed) ||
+			got.Producers != 3*want.Producers || got.Members != 2*want.Members || got.Partitions != want.Partitions {
+			t.Errorf("%v times %+v is %+v", factor, want, got)
+		}
+		if _, err := ParseArgs(few.Args()); err != nil || !slices.Equal(all.Args(), before) {
+			t.Errorf("few clients: %v; or the original %q has changed", err, before)
+		}
+	})
+}
+
+func TestDivideKeepsTheTotals(t *testing.T) {
+	eachSeed(t, func(rng *rand.Rand) {
+		all, n := randomTraffic(rng), 1+rng.IntN(6)
+		want, parts := all.Totals(), all.Divide(n)
+		got := slices.Concat(parts...).Totals()
+		if len(parts) != n || got.Partitions != want.Partitions || !near(got.Rate, want.Rate) || !near(got.Bytes, want.Bytes) ||
+			!near(got.Consumed, want.Consumed) {
+			t.Errorf("%d parts of %+v have %+v", n, want, got)
+		}
+		for _, part := range parts {
+			if _, err := ParseArgs(part.Args()); err != nil {
+				t.Errorf("%q: %v", part.Args(), err)
+			}
+		}
+		// A part needs a client of each kind, so the sums only stay if there are enough.
+		many := all.Scaled(1, float64(n), float64(n))
+		if got, want := slices.Concat(many.Divide(n)...).Totals(), many.Totals(); got.Producers != want.Producers || got.Members != want.Members {
+			t.Errorf("%d parts of %+v have %+v", n, want, got)
+		}
+	})
+}
+
+func TestSummaryKeepsTheMean(t *testing.T) {
+	eachSeed(t, func(rng *rand.Rand) {
+		var d Distribution
+		for value := float64(rng.IntN(2)); len(d) == 0 || rng.IntN(30) > 0; value = (value + 1) * (1 + rng.ExpFloat64()/4) {
+			d = append(d, Bucket{value, math.Exp(10 * rng.NormFloat64())})
+		}
+		short := d.Summary()
+		if len(short) > len(summaryPercents) || !near(short.total(), 100) || math.Abs(short.Mean()-d.Mean()) > 1e-6*d.Mean()+1e-9*d.Max() {
+			t.Errorf("%v with the mean %v became %v with %v", d, d.Mean(), short, short.Mean())
+		}
+	})
+}
