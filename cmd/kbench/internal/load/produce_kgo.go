@@ -105,6 +105,9 @@ func (p *kgoProducer) run(ctx context.Context) (err error) {
 	}
 	p.client.Close()
 	p.pending.Wait()
+	if p.o.Replay != nil && p.o.TransactionRecords > 0 && drain.Err() != nil {
+		p.abortOpenTransaction(ctx)
+	}
 	if cause := context.Cause(ctx); denied(cause) {
 		return fmt.Errorf("produce to topic %s: %w", p.o.Topic, cause)
 	}

@@ -184,6 +184,18 @@ func (t *replayTransaction) commit(ctx context.Context) error {
 	return nil // after the end of the run, the meter or the consumers show what is missing
 }
 
+// abortOpenTransaction ends what a producer that was cut off has left open, by starting a successor. That transaction would block the
+// consumers in the next steps of a search.
+func (p *kgoProducer) abortOpenTransaction(ctx context.Context) {
+	const timeout = 30 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if successor, err := newKgoProducer(p.o, p.m, p.index); err == nil {
+		defer successor.client.Close()
+		_, _, _ = successor.client.ProducerID(ctx) // after a failure, the transaction's own timeout aborts it
+	}
+}
+
 // turns gives each partition its share of a producer's records. It is a heap, with the partition on top whose turn is next.
 type turns []nextTurn
 
