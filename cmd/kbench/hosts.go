@@ -22,11 +22,12 @@ import (
 // crew runs a command on the hosts of --hosts. Each worker has topics of its own, with its share of the partitions, the clients and the
 // rate. So no consumer reads another host's records, whose times it could not compare with its own clock.
 type crew struct {
-	cmd     *cobra.Command
-	o       *commonOptions
-	cluster *connection // to delete the topics of a lost worker
-	workers hosts
-	brokers remoteBrokers
+	cmd      *cobra.Command
+	o        *commonOptions
+	recorded traffic.Traffic // nil for any other workload
+	cluster  *connection     // to delete the topics of a lost worker
+	workers  hosts
+	brokers  remoteBrokers
 }
 
 // ownFlags are the flags that a crew obeys itself, and does not pass on.
@@ -47,7 +48,7 @@ func startCrew(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic, s
 			return nil, fmt.Errorf("--broker-pid: %w", err)
 		}
 	}
-	c := &crew{cmd: cmd, o: o}
+	c := &crew{cmd: cmd, o: o, recorded: recorded}
 	if c.cluster, err = connect(cmd.Context(), o); err != nil {
 		return nil, err
 	}
@@ -162,6 +163,9 @@ func (c *crew) merge(results []*report.Result) (*report.Result, error) {
 		return nil, err
 	}
 	sum.Args, sum.Settings, sum.Endpoint.Topic, sum.Endpoint.Partitions = os.Args[1:], settings(c.cmd), c.o.topic, partitions
+	if c.recorded != nil {
+		sum.Endpoint.Topics, sum.Endpoint.Partitions = c.recorded.Totals().Topics, c.recorded[0].Partitions
+	}
 	sum.Warnings = append(slices.DeleteFunc(slices.Clone(c.o.warnings), func(w string) bool { return slices.Contains(sum.Warnings, w) }),
 		sum.Warnings...)
 	return sum, nil

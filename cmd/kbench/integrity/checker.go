@@ -1,8 +1,10 @@
 package integrity
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // maxExamples limits the findings that a Checker describes; all findings are counted.
@@ -48,6 +50,18 @@ func (r *Report) OK() bool { return r.Lost == 0 && !r.Altered() }
 
 // Altered reports a fault among the records that were read, which reading on cannot cure.
 func (r *Report) Altered() bool { return r.Duplicate > 0 || r.Disorder > 0 || r.Corrupt > 0 }
+
+// With returns the sum of the reports of two runs. Either may be nil.
+func (r *Report) With(o *Report) *Report {
+	if r == nil || o == nil {
+		return cmp.Or(r, o)
+	}
+	return &Report{
+		Records: r.Records + o.Records, Foreign: r.Foreign + o.Foreign, Acked: r.Acked + o.Acked, Lost: r.Lost + o.Lost,
+		Duplicate: r.Duplicate + o.Duplicate, Disorder: r.Disorder + o.Disorder, Corrupt: r.Corrupt + o.Corrupt,
+		Unacked: r.Unacked + o.Unacked, OffsetGaps: r.OffsetGaps + o.OffsetGaps, Examples: slices.Concat(r.Examples, o.Examples),
+	}
+}
 
 func (r *Report) note(format string, args ...any) {
 	if len(r.Examples) < maxExamples {

@@ -46,7 +46,7 @@ func (o *Outcome) Workloads() (all []string) {
 		}
 		seen[m.Run] = true
 		if r := decoded(m.Result); r.Workload != "" && r.Capacity == nil {
-			all = append(all, fmt.Sprintf("workload of %s: %s", m.Run, r.Workload))
+			all = append(all, fmt.Sprintf("workload of %s: %s", m.Run, r.DescribeWorkload()))
 		}
 	}
 	return all

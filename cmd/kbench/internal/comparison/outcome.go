@@ -192,7 +192,7 @@ func (r *Results) WriteReports(dir string) error {
 
 // dropped are the result fields that are not stored: details of kbench's environment, and what the
 // scenario and the outcome already contain.
-var dropped = []string{"args", "settings", "machine", "labels", "limits", "of_limits", "version", "integrity", "command", "runs"}
+var dropped = []string{"args", "settings", "machine", "labels", "limits", "of_limits", "version", "integrity", "command"}
 
 // histograms are needed only to merge results. They are the last field of a latency.
 var histograms = regexp.MustCompile(`,\s*"histogram":\s*"[0-9: ]*"`)

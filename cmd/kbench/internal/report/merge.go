@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/cmd/kbench/integrity"
 	"kserver/cmd/kbench/internal/latency"
 )
 
@@ -108,12 +109,13 @@ func (r *Result) add(other *Result) error {
 func Merge(results []*Result) (*Result, error) {
 	var failed *Result // in the worst way
 	var backlog *Backlog
+	var verified *integrity.Report
 	seconds := 0.0
 	for _, r := range results {
 		if r.Error != "" && (failed == nil || !r.Overloaded) {
 			failed = &Result{Error: r.Machine.Host + ": " + r.Error, Overloaded: r.Overloaded}
 		}
-		seconds, backlog = max(seconds, r.MeasuredSeconds), backlog.with(r.Backlog)
+		seconds, backlog, verified = max(seconds, r.MeasuredSeconds), backlog.with(r.Backlog), verified.With(r.Integrity)
 	}
 	// Only some hosts may have consumers of recorded traffic.
 	slices.SortStableFunc(results, func(a, b *Result) int { return len(b.flows()) - len(a.flows()) })
@@ -124,6 +126,7 @@ func Merge(results []*Result) (*Result, error) {
 		}
 	}
 	sum.MeasuredSeconds, sum.Backlog, sum.Warnings = seconds, backlog, slices.Compact(slices.Sorted(slices.Values(sum.Warnings)))
+	sum.Integrity = verified
 	for _, f := range sum.flows() {
 		if seconds > 0 { // a consumer that stops at the end may take longer than another
 			f.RecordsPerSecond, f.BytesPerSecond = float64(f.Records)/seconds, float64(f.Bytes)/seconds

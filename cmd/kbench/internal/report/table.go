@@ -169,6 +169,14 @@ func (r *Result) Acknowledged() string {
 	return cmp.Or(r.Endpoint.Durability, "unknown: the topic's configuration could not be read")
 }
 
+// DescribeWorkload returns Workload, and says so if that is only a part of the load.
+func (r *Result) DescribeWorkload() string {
+	if len(r.Runs) > 1 {
+		return "in the first process, " + r.Workload
+	}
+	return r.Workload
+}
+
 // setting returns what was measured, and where.
 func (r *Result) setting() (t rows) {
 	e := &r.Endpoint
@@ -184,10 +192,8 @@ func (r *Result) setting() (t rows) {
 		topic += ", " + e.Replication()
 	}
 	t.add("topic\t%s", topic)
-	if r.Workload != "" && len(r.Runs) > 1 {
-		t.add("workload\tin the first process, %s", r.Workload)
-	} else if r.Workload != "" {
-		t.add("workload\t%s", r.Workload)
+	if r.Workload != "" {
+		t.add("workload\t%s", r.DescribeWorkload())
 	}
 	if r.Producer != nil {
 		t.add("producers\t%v", r.Producer)
