@@ -1,0 +1,233 @@
+package main
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cmd/kbench/process"
+	"kserver/cmd/kbench/scenario"
+	"kserver/internal/testkit/heaptest"
+)
+
+// front passes all requests to a broker, and counts those of kbench.
+type front struct {
+	address string // the broker advertises it
+
+	mu sync.Mutex
+	// beforeEnds is called before kbench gets end offsets, so that records are written during a recording, however slow the machine is.
+	beforeEnds func(round int)
+	requests   map[kmsg.Key]int
+	fetched    int // the bytes of the responses to Fetch
+}
+
+func startFront(t *testing.T) *front {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	f := &front{address: listener.Addr().String(), requests: map[kmsg.Key]int{}}
+	broker := startForReplay(t, "advertised.listeners", "PLAINTEXT://"+f.address)
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go f.serve(conn, broker)
+		}
+	}()
+	return f
+}
+
+func (f *front) serve(client net.Conn, address string) {
+	defer client.Close()
+	broker, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	defer broker.Close()
+	for request := readFrame(client); request != nil; request = readFrame(client) {
+		const keyAt, clientIDAt = 4, 14
+		key, counted := kmsg.Key(binary.BigEndian.Uint16(request[keyAt:])), bytes.HasPrefix(request[clientIDAt:], []byte("kbench"))
+		if counted {
+			f.mu.Lock()
+			if key == kmsg.ListOffsets {
+				f.beforeEnds(f.requests[key])
+			}
+			f.requests[key]++
+			f.mu.Unlock()
+		}
+		_, _ = broker.Write(request) // the read fails too
+		response := readFrame(broker)
+		if counted && key == kmsg.Fetch {
+			f.mu.Lock()
+			f.fetched += len(response)
+			f.mu.Unlock()
+		}
+		if _, err := client.Write(response); err != nil || response == nil {
+			return
+		}
+	}
+}
+
+// readFrame returns a frame with its size, or nil.
+func readFrame(r io.Reader) []byte {
+	frame := make([]byte, 4)
+	if _, err := io.ReadFull(r, frame); err != nil {
+		return nil
+	}
+	frame = append(frame, make([]byte, binary.BigEndian.Uint32(frame))...)
+	if _, err := io.ReadFull(r, frame[4:]); err != nil {
+		return nil
+	}
+	return frame
+}
+
+// record sets beforeEnds, and returns the command line of a recording.
+func (f *front) record(beforeEnds func(round int), flags ...string) []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.beforeEnds = beforeEnds
+	return append([]string{"record", "-b", f.address, "-d", "1s", "--timeout", "2m"}, flags...)
+}
+
+func (f *front) client(t *testing.T, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(f.address), kgo.MetadataMinAge(leaderPoll))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return client
+}
+
+func TestRecordKeepsSecretsAndOnlyReads(t *testing.T) {
+	t.Parallel()
+	const mark, topic = "SECRET", "SECRET-topic"
+	f, ctx := startFront(t), t.Context()
+	if _, err := adminOf(t, f.address).CreateTopic(ctx, 2, 1, map[string]*string{"cleanup.policy": new("compact")}, topic); err != nil {
+		t.Fatal(err)
+	}
+	producer := f.client(t, kgo.ClientID(mark+"-client"), kgo.TransactionalID(mark+"-transaction"),
+		kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	value := strings.Repeat(mark, 50)
+	produce := func(int) {
+		var records []*kgo.Record
+		for i := range 20 {
+			records = append(records, &kgo.Record{Topic: topic, Key: fmt.Append(nil, mark, i%10), Value: []byte(value),
+				Headers: []kgo.RecordHeader{{Key: mark + "-name", Value: []byte(mark + "-header")}}})
+		}
+		errs := []error{producer.BeginTransaction(), producer.ProduceSync(ctx, records...).FirstErr(), producer.EndTransaction(ctx, kgo.TryCommit)}
+		if slices.ContainsFunc(errs, func(err error) bool { return err != nil }) {
+			t.Error(errs)
+		}
+	}
+	produce(0)
+	consumer := f.client(t, kgo.ClientID(mark+"-client"), kgo.ConsumerGroup(mark+"-group"), kgo.InstanceID(mark+"-instance"),
+		kgo.ConsumeTopics(topic), kgo.FetchMaxWait(100*time.Millisecond))
+	if err := consumer.PollFetches(ctx).Err(); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, names := range []bool{false, true} {
+		file := filepath.Join(t.TempDir(), "recorded.scenario")
+		out, err := execute(t, f.record(produce, "--out", file, fmt.Sprint("--names=", names))...)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		s, err := scenario.Read(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantFile(t, file, "partitions=2", "groups=1 cleanup.policy=compact", "size=300 ", "codec=zstd", "transaction=", "keys=10 key-size=7",
+			"headers=1 header-size=24")
+		text := out + s.Text
+		if names {
+			wantFile(t, file, "topics    "+topic+" ")
+			text = strings.Replace(text, topic, "", 1)
+		}
+		if strings.Contains(strings.ToUpper(text), mark) || strings.Contains(text, "127.0.0.1") {
+			t.Errorf("with --names=%t:\n%s", names, text)
+		}
+	}
+	reads := []kmsg.Key{kmsg.ApiVersions, kmsg.Metadata, kmsg.DescribeConfigs, kmsg.ListOffsets, kmsg.Fetch, kmsg.FindCoordinator,
+		kmsg.ListGroups, kmsg.DescribeGroups, kmsg.OffsetFetch}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for key := range f.requests {
+		if !slices.Contains(reads, key) {
+			t.Errorf("kbench record has sent %s", key.Name())
+		}
+	}
+}
+
+func TestRecordManyTopics(t *testing.T) {
+	t.Parallel()
+	const topics, valueBytes, maxBytes, maxMemory = 3000, 4000, 1 << 20, 256 << 20
+	f := startFront(t)
+	var names []string
+	for i := range topics {
+		names = append(names, fmt.Sprint("t-", i))
+	}
+	admin := adminOf(t, f.address)
+	admin.SetTimeoutMillis(120_000)
+	for chunk := range slices.Chunk(names, 200) {
+		if created, err := admin.CreateTopics(t.Context(), 1, 1, nil, chunk...); err != nil || created.Error() != nil {
+			t.Fatal(err, created.Error())
+		}
+	}
+	producer := f.client(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableIdempotentWrite())
+	produce := func(round int) {
+		var records []*kgo.Record
+		for i := 0; round == 4 && i < topics; i++ { // by then most of the budget is due
+			records = append(records, &kgo.Record{Topic: names[i], Value: make([]byte, valueBytes)})
+		}
+		if err := producer.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+			t.Error(err)
+		}
+	}
+
+	// A process of its own keeps the broker's memory apart.
+	var out, progress bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), executable(t), f.record(produce, "--max-bytes", fmt.Sprint(maxBytes))...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), asKbench+"=1"), &out, &progress
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	exited, peak := make(chan error, 1), int64(0)
+	go func() { exited <- cmd.Wait() }()
+	for ; len(exited) == 0; time.Sleep(10 * time.Millisecond) {
+		usage, _ := process.Read(cmd.Process.Pid) // it may have exited
+		peak = max(peak, usage.PeakRSSBytes)
+	}
+	if err := <-exited; err != nil {
+		t.Fatalf("%v\n%s", err, &progress)
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	const framing = 200 // of a batch, or of a response
+	fetches := f.requests[kmsg.Fetch]
+	t.Logf("%d fetches with %d bytes, %d MiB of memory:\n%s", fetches, f.fetched, peak>>20, &out)
+	if fetches == 0 || f.fetched > maxBytes+valueBytes+framing*(1+fetches) || (peak > maxMemory && !heaptest.Race) {
+		t.Error("too much is used, or nothing is sampled")
+	}
+	s, err := scenario.Read(writeScenario(t, "many", out.String()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if sum := s.Traffic.Totals(); sum.Topics != topics || len(s.Traffic) > 15 || out.Len() > 4000 {
+		t.Errorf("%d bytes with %d sets: %+v", out.Len(), len(s.Traffic), sum)
+	}
+}

@@ -1,0 +1,196 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"kserver/cmd/kbench/internal/report"
+)
+
+// shop is recorded traffic of 200 records a second. Its consumers read 280 records a second.
+const shop = `title     A shop
+topics    orders partitions=4 groups=2,1 cleanup.policy=compact
+producers count=2 rate=120 size=0:10,100:80,1000:10 batch=2 codec=lz4 ratio=2 idempotent=true keys=50 key-skew=1 headers=1.5
+topics    payments partitions=2 groups=1
+producers rate=40 size=200 transaction=5
+topics    similar count=3 skew=100:50,300:50
+producers rate=40 size=4 acks=1
+topics    idle count=2
+temporary
+run       load e2e
+show      produce.p99
+headline  produce p99, ms
+show      broker.cores
+`
+
+const shopRate, shopConsumed = 200, 280
+
+func writeScenario(t *testing.T, name, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), name+".scenario")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// startForReplay starts a broker whose internal topics are quick to create.
+func startForReplay(t *testing.T, settings ...string) (address string) {
+	t.Helper()
+	return startKserver(t, append(settings, "offsets.topic.num.partitions", "1", "transaction.state.log.num.partitions", "1",
+		"log.write.caching", "true")...)
+}
+
+// wantShop checks a run of shop. The schedule decides how many records are generated, and the speed of the machine does not.
+func wantShop(t *testing.T, r *report.Result, scale float64) {
+	t.Helper()
+	near := func(got, want, slack float64) bool { return math.Abs(got-want) <= slack }
+	if !near(r.Produce.TargetRate, scale*shopRate, 0.5) || !near(r.Consume.TargetRate, scale*shopConsumed, 0.5) {
+		t.Errorf("the rates are %v and %v at a scale of %v", r.Produce.TargetRate, r.Consume.TargetRate, scale)
+	}
+	if r.Endpoint.Topics != 7 || r.Endpoint.Partitions != 4 || len(r.Replay) != 3 || r.EndToEnd.Count == 0 {
+		t.Errorf("%+v, %d arrivals, %+v", r.Endpoint, r.EndToEnd.Count, r.Replay)
+	}
+	// Each producer may be one request of two records off. A search may add producers.
+	generated, slack := int64(0), 4.0
+	if r.Capacity != nil {
+		slack = 2 * float64(r.Capacity.Producers)
+	}
+	for _, line := range r.Replay {
+		want := scale * map[string]float64{"orders": 120, "payments": 40, "similar": 40}[line.Name]
+		if !near(line.File.Rate, want, 0.5) || !near(float64(line.Generated), want*r.MeasuredSeconds, slack) {
+			t.Errorf("%+v in %v s, want %v records a second", line, r.MeasuredSeconds, want)
+		}
+		generated += line.Generated
+	}
+	if r.Produce.Latency.Count != generated {
+		t.Errorf("%d latencies of %d records", r.Produce.Latency.Count, generated)
+	}
+}
+
+func TestRunRecordedTraffic(t *testing.T) {
+	t.Parallel()
+	address, file := startForReplay(t), writeScenario(t, "shop", shop)
+	wantShop(t, measured(t, "run", file, "-b", address, "--warm-up", "0s", "-d", "1s"), 1)
+	wantShop(t, measured(t, "run", file, "-b", address, "--warm-up", "0s", "-d", "1s", "--scale", "0.5"), 0.5)
+	wantNoTopics(t, address)
+	if groups, err := adminOf(t, address).ListGroups(t.Context()); err != nil || len(groups) > 0 {
+		t.Errorf("groups %q are left, %v", groups.Groups(), err)
+	}
+}
+
+// An open transaction would block the consumers in all later steps of a search.
+func TestOverloadLeavesNoOpenTransaction(t *testing.T) {
+	t.Parallel()
+	endless := strings.Replace(shop, "rate=40 size=200 transaction=5", "rate=1e9 size=1 transaction=1e9", 1)
+	address, file := startForReplay(t), writeScenario(t, "shop", endless)
+	if out, err := execute(t, "run", file, "-b", address, "--warm-up", "0s", "-d", "500ms", "--drain", "1ms"); exitCode(err) != exitFailed {
+		t.Errorf("%v\n%s", err, out)
+	}
+	if open, err := adminOf(t, address).ListTransactions(t.Context(), nil, []string{"Ongoing"}); err != nil || len(open) > 0 {
+		t.Errorf("transactions %q are open, %v", open.TransactionalIDs(), err)
+	}
+}
+
+// searchOfShop are the flags of a short search from half the recorded traffic to twice that traffic.
+var searchOfShop = strings.Fields("--scale 0.5 --max-rate 400 --p99 1m --precision 100 --step 500ms -d 1s --warm-up 500ms")
+
+func wantSearchOfShop(t *testing.T, r *report.Result, page string) {
+	t.Helper()
+	c := r.Capacity
+	if c.Steps[0].Rate != shopRate/2 || c.Times == 0 || c.Times != c.RecordsPerSecond/shopRate {
+		t.Errorf("%+v, first step %+v", c, c.Steps[0])
+	}
+	if want := fmt.Sprintf("--scale %.3g", c.Times); !strings.HasPrefix(c.Confirm, "kbench run ") || !strings.Contains(c.Confirm, want) {
+		t.Errorf("%q lacks %q", c.Confirm, want)
+	}
+	wantShop(t, r, c.Times)
+	wantFile(t, page, "times the recorded traffic", `alt="Latency against rate"`, `alt="Latency by percentile"`, `alt="Throughput"`)
+}
+
+func TestCapacityOfRecordedTraffic(t *testing.T) {
+	t.Parallel()
+	address, page := startForReplay(t), filepath.Join(t.TempDir(), "page.html")
+	args := []string{"capacity", writeScenario(t, "shop", shop), "-b", address, "--report", page}
+	wantSearchOfShop(t, measured(t, append(args, searchOfShop...)...), page)
+	wantNoTopics(t, address)
+}
+
+func TestCompareRecordedTraffic(t *testing.T) {
+	a, b, ssh := startForReplay(t), startForReplay(t), newFakeSSH(t)
+	t.Setenv(asKbench, "1")
+	file := writeScenario(t, "shop", shop)
+	short := strings.Fields("--scale 0.5 --rounds 1 --max-warm-up 0 -d 500ms --prime 500ms --warm-up 0s --limits=false --max-others 0")
+	for workload, args := range map[string][]string{
+		"load: recorded traffic: 4 producer(s) send 100 records": {"a=" + a, "b=" + b},
+		"load: in the first process, recorded traffic":           append(ssh.flags("one,two"), fmt.Sprintf("a=%s,broker:%d", a, os.Getpid()), "b="+b),
+	} {
+		dir := t.TempDir()
+		out, err := execute(t, slices.Concat([]string{"compare", file, "--out", dir}, args, short)...)
+		if err != nil {
+			t.Fatalf("%q: %v\n%s", args, err, out)
+		}
+		for _, want := range []string{"a against b", workload, "generated, of the file's traffic: rate", "Verdicts"} {
+			if !strings.Contains(out, want) {
+				t.Errorf("%q: the output lacks %q:\n%s", args, want, out)
+			}
+		}
+		if strings.Contains(out, "broker CPU") != strings.HasPrefix(args[0], "--hosts") {
+			t.Errorf("%q: only the remote broker has a CPU time:\n%s", args, out)
+		}
+		wantFile(t, filepath.Join(dir, "summary.md"), "produce p99")
+		wantNoTopics(t, a)
+		wantNoTopics(t, b)
+	}
+	ssh.wantNoProcess("one", "two", "broker")
+}
+
+func TestWrongUsageOfRecordedTraffic(t *testing.T) {
+	file := writeScenario(t, "shop", shop)
+	// A command that is accepted by mistake reaches only this address, and no host.
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	address := silent.Addr().String()
+	for line, want := range map[string]string{
+		"run FILE --scale 0":                     "--scale must be positive",
+		"run FILE --scale NaN":                   "--scale must be positive",
+		"run FILE --scale Inf":                   "--scale must be positive",
+		"run FILE --codec zstd":                  "edit its file",
+		"capacity FILE --driver raw":             "needs --driver real",
+		"e2e --scale 2":                          "needs a scenario with recorded traffic",
+		"compare latency --scale 2":              "--scale needs",
+		"run FILE --hosts a,b,c,d,e,f,g,h,i,j":   "too few busy partitions",
+		"e2e --hosts a,b,c -p 2":                 "needs one of the --partitions",
+		"e2e --hosts=-v":                         "is no host",
+		"e2e --remote-broker a":                  "give HOST:PID",
+		"e2e --remote-broker a:1 --broker-pid 1": "--broker-pid does not apply",
+		"record --out shop.txt":                  "--out",
+		"record --topics (":                      "--topics",
+		"record --max-bytes 1":                   "--max-bytes must be",
+	} {
+		args := strings.Fields(line)
+		if i := slices.Index(args, "FILE"); i >= 0 {
+			args[i] = file
+		}
+		switch args[0] {
+		case "record":
+			args = append(args, "-b", address)
+		case "compare":
+			args = append(args, address)
+		default:
+			args = append(args, "-b", address, "--ssh", "false")
+		}
+		if _, err := execute(t, args...); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: exit code %d, %v; want %q", line, exitCode(err), err, want)
+		}
+	}
+}
