@@ -542,6 +542,13 @@ step_pods() {
 		-last-chart "$work/last/release/chart"
 }
 
+# kbench drives two workers through a real sshd, each in a network namespace. It needs root.
+step_ssh() {
+	need_commands sshd:openssh-server ssh:openssh-client ip:iproute2 unshare:util-linux
+	command -v sshd >/dev/null && unshare --mount --net --pid --fork true || { echo "skipped: needs root and OpenSSH"; return 0; }
+	go_test -vet=off -count=1 -run '^TestRealSSH$' ./cmd/kbench -sshd
+}
+
 # Kernel TLS, in a virtual machine with Debian's kernel, because the kernel of this machine may lack it.
 step_kerneltls() { netio/kerneltls.sh; }
 
