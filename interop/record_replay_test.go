@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,15 +30,17 @@ type application struct {
 	partitions, rate, lingerMs, keys int
 	items                            int // a value has 1 to so many
 	headers, transaction             int
-	groups                           []string // the library of each
+	groups                           []string // the library of each group's members
+	members                          int      // of each group; 0 is 1
 }
 
 var applications = []application{
 	{topic: "orders", library: "java", codec: "lz4", partitions: 6, rate: 1000, lingerMs: 20, keys: 5000, items: 8, headers: 2,
-		groups: []string{"java", "librdkafka"}},
+		members: 2, groups: []string{"java", "librdkafka"}},
 	{topic: "payments", library: "java", codec: "none", partitions: 3, rate: 200, lingerMs: 5, keys: 300, items: 2, transaction: 40,
 		groups: []string{"java"}},
-	{topic: "logs", library: "librdkafka", codec: "gzip", partitions: 4, rate: 1500, lingerMs: 100, items: 20, groups: []string{"franz-go"}},
+	{topic: "logs", library: "librdkafka", codec: "gzip", partitions: 4, rate: 1500, lingerMs: 100, items: 20, members: 2,
+		groups: []string{"franz-go"}},
 	{topic: "sensors", library: "librdkafka", codec: "snappy", partitions: 4, rate: 400, lingerMs: 50, keys: 100, items: 1, headers: 1,
 		groups: []string{"librdkafka"}},
 	{topic: "clicks", library: "franz-go", codec: "zstd", partitions: 8, rate: 1200, lingerMs: 50, keys: 100_000, items: 4, headers: 1,
@@ -92,9 +95,10 @@ func TestRecordAndReplay(t *testing.T) {
 				second = topic
 			}
 		}
+		groups := strings.Join(slices.Repeat([]string{strconv.Itoa(max(1, a.members))}, len(a.groups)), ",")
 		for _, r := range []recordedTopic{first, second} {
 			if r.fields["codec"] != a.codec || (r.mean("keys") > 0) != (a.keys > 0) || r.mean("headers") != float64(a.headers) ||
-				(r.mean("transaction") > 0) != (a.transaction > 0) || len(strings.FieldsFunc(r.fields["groups"], isComma)) != len(a.groups) {
+				(r.mean("transaction") > 0) != (a.transaction > 0) || r.fields["groups"] != groups {
 				t.Errorf("%+v is recorded as %v", a, r.fields)
 			}
 		}
@@ -107,8 +111,6 @@ func TestRecordAndReplay(t *testing.T) {
 	t.Logf("the broker without its compiler: %.3f cores for the applications, %.3f for the replay: %+.0f %%",
 		originalCores, replayCores, 100*(replayCores/originalCores-1))
 }
-
-func isComma(r rune) bool { return r == ',' }
 
 func buildKbench(t *testing.T) string {
 	t.Helper()
@@ -253,7 +255,7 @@ func startApplications(t *testing.T, addr string) (sizes map[string]float64, sto
 		default:
 			start(a.topic, func() error { return a.produceWithFranz(ctx, addr, values) })
 		}
-		for _, library := range a.groups {
+		for _, library := range slices.Repeat(a.groups, max(1, a.members)) {
 			switch group := a.topic + "-" + library; library {
 			case "java":
 				javaArgs = append(javaArgs, "consume,"+a.topic+","+group)
