@@ -47,7 +47,7 @@ func TestCountTransactions(t *testing.T) {
 	}{
 		"one in three partitions":   {markers{1: {at(5, 0), at(0, 1), at(9, 2)}}, 1},
 		"two, far apart":            {markers{1: {at(0, 0), at(500, 1)}}, 2},
-		"two in quick succession":   {markers{1: {at(0, 0), at(4, 0), at(1, 1), at(5, 1)}}, 2},
+		"two in quick succession":   {markers{1: {at(0, 0), at(4, 0), at(1, 1)}}, 2},
 		"two epochs":                {markers{1: {at(0, 0), {ms: 1, partition: 1, epoch: 1, weight: 1}}}, 2},
 		"two producers":             {markers{1: {at(0, 0)}, 2: {at(0, 1)}}, 2},
 		"samples of unequal weight": {markers{1: {{weight: 2}, {partition: 1, weight: 4}}}, 3},
@@ -82,7 +82,7 @@ func TestJoinUncompressed(t *testing.T) {
 	}{
 		"the same producers":   {none, of(5, 1, 2), true},
 		"most of them":         {none, of(5, 1, 2, 9), true},
-		"other producers":      {none, of(5, 1, 8, 9), false},
+		"only half of them":    {none, of(5, 1, 9), false},
 		"producers without id": {class{}, of(5), false},
 		"transactions":         {class{idempotent: true, transactional: true}, of(5, 1), false},
 	} {
