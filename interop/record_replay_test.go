@@ -296,7 +296,8 @@ func (a application) generate(ctx context.Context, values []string, send func(n 
 
 func (a application) produceWithFranz(ctx context.Context, addr string, values []string) error {
 	codec := map[string]kgo.CompressionCodec{"zstd": kgo.ZstdCompression(), "snappy": kgo.SnappyCompression()}[a.codec]
-	options := append(franzConnection(addr), kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(time.Duration(a.lingerMs)*time.Millisecond))
+	linger := time.Duration(a.lingerMs) * time.Millisecond
+	options := append(franzConnection(addr), kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(linger))
 	if a.transaction > 0 {
 		options = append(options, kgo.TransactionalID(a.topic))
 	}

@@ -103,7 +103,8 @@ func TestCapacityOnHosts(t *testing.T) {
 	wantSearchOfShop(t, measured(t, slices.Concat([]string{"capacity", writeScenario(t, "shop", shop)}, common, searchOfShop)...), page)
 
 	r := measured(t, slices.Concat([]string{"capacity", "-r", "200", "-p", "2"}, common, searchOfShop[2:])...)
-	if c := r.Capacity; c.Steps[0].Rate != 200 || c.RecordsPerSecond != r.Produce.TargetRate || !strings.Contains(c.Confirm, "--hosts one,two") {
+	c := r.Capacity
+	if c.Steps[0].Rate != 200 || c.RecordsPerSecond != r.Produce.TargetRate || !strings.Contains(c.Confirm, "--hosts one,two") {
 		t.Errorf("%+v, %+v", c, r.Produce)
 	}
 	wantNoTopics(t, address)

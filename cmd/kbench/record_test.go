@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -128,9 +129,9 @@ func TestRecordKeepsSecretsAndOnlyReads(t *testing.T) {
 			records = append(records, &kgo.Record{Topic: topic, Key: fmt.Append(nil, mark, i%10), Value: []byte(value),
 				Headers: []kgo.RecordHeader{{Key: mark + "-name", Value: []byte(mark + "-header")}}})
 		}
-		errs := []error{producer.BeginTransaction(), producer.ProduceSync(ctx, records...).FirstErr(), producer.EndTransaction(ctx, kgo.TryCommit)}
-		if slices.ContainsFunc(errs, func(err error) bool { return err != nil }) {
-			t.Error(errs)
+		err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(ctx, records...).FirstErr())
+		if err = errors.Join(err, producer.EndTransaction(ctx, kgo.TryCommit)); err != nil {
+			t.Error(err)
 		}
 	}
 	produce(0)

@@ -127,9 +127,10 @@ func TestCompareRecordedTraffic(t *testing.T) {
 	t.Setenv(asKbench, "1")
 	file := writeScenario(t, "shop", shop)
 	short := strings.Fields("--scale 0.5 --rounds 1 --max-warm-up 0 -d 500ms --prime 500ms --warm-up 0s --limits=false --max-others 0")
+	onHosts := append(ssh.flags("one,two"), fmt.Sprintf("a=%s,broker:%d", a, os.Getpid()), "b="+b)
 	for workload, args := range map[string][]string{
 		"load: recorded traffic: 4 producer(s) send 100 records": {"a=" + a, "b=" + b},
-		"load: in the first process, recorded traffic":           append(ssh.flags("one,two"), fmt.Sprintf("a=%s,broker:%d", a, os.Getpid()), "b="+b),
+		"load: in the first process, recorded traffic":           onHosts,
 	} {
 		dir := t.TempDir()
 		out, err := execute(t, slices.Concat([]string{"compare", file, "--out", dir}, args, short)...)

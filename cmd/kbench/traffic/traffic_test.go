@@ -29,7 +29,8 @@ func randomTraffic(rng *rand.Rand) (all Traffic) {
 		return []Distribution{Constant(float64(count(99))), {{1, number()}, {float64(count(999)), number()}}}[rng.IntN(2)]
 	}
 	for i := range count(5) {
-		t := &Topics{Name: fmt.Sprint("t", i), Count: count(count(9)), Partitions: count(count(9)), Replicas: rng.IntN(4), Config: map[string]string{}}
+		t := &Topics{Name: fmt.Sprint("t", i), Count: count(count(9)), Partitions: count(count(9)), Replicas: rng.IntN(4)}
+		t.Config = map[string]string{}
 		for range rng.IntN(3) {
 			t.Groups, t.Skew, t.Config["cleanup.policy"] = append(t.Groups, count(20)), list(), "compact,delete"
 		}
