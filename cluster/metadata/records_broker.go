@@ -253,7 +253,7 @@ func (r *BrokerRegistrationChangeRecord) apply(d *Delta, offset int64) error {
 		b.DownSince = offset
 	}
 	if r.LogDirs != nil {
-		b.LogDirs = r.LogDirs
+		b.LogDirs = emptyIsNil(r.LogDirs)
 	}
 	if r.CordonedLogDirs != nil {
 		b.CordonedLogDirs = r.CordonedLogDirs

@@ -92,3 +92,18 @@ func TestSnapshot(t *testing.T) {
 		file[at] ^= 0x10
 	}
 }
+
+// A snapshot cannot tell an empty list of directories from none, so neither may the image.
+func TestBrokerThatLosesItsLastDirectory(t *testing.T) {
+	lost, restored := NewDelta(NewImage("")), NewDelta(NewImage(""))
+	register := &RegisterBrokerRecord{Broker{ID: 1, LogDirs: []UUID{{1}}}}
+	if err := lost.ApplyAll([]Record{register, &BrokerRegistrationChangeRecord{ID: 1, LogDirs: []UUID{}}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := restored.ApplyAll([]Record{&RegisterBrokerRecord{Broker{ID: 1}}}); err != nil {
+		t.Fatal(err)
+	}
+	if changes := Changes(lost.Image(), restored.Image()); len(changes) > 0 {
+		t.Errorf("the images differ by %+v", changes[0])
+	}
+}
