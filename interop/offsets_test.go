@@ -132,6 +132,12 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 			{0, 7, -1, -1, 0},
 			{1, 0, -1, -1, 75},
 		} {
+			if version < 2 && c.current > 0 { // the request has no current epoch
+				continue
+			}
+			if version == 0 { // and the response no epoch
+				c.epoch = -1
+			}
 			req := at(kmsg.NewPtrOffsetForLeaderEpochRequest(), version)
 			req.ReplicaID = -1
 			p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()

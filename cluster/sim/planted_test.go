@@ -31,15 +31,15 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.EmptyDiskVotes:     16,
 	planted.MoveDropsFirst:     6,
 	planted.MarkersNotAwaited:  34,
-	planted.DecisionForgotten:  9,
+	planted.DecisionForgotten:  13,
 	planted.OffsetsAtOnce:      6,
-	planted.TaskTwice:          9,
-	planted.AbortsNotUploaded:  2,
-	planted.ChunkTrusted:       2,
-	planted.PointSplitsCommit:  5,
+	planted.TaskTwice:          10,
+	planted.AbortsNotUploaded:  3,
+	planted.ChunkTrusted:       3,
+	planted.PointSplitsCommit:  8,
 
 	planted.MirrorOffsetsEarly:     11,
-	planted.MirrorMissesTombstones: 37,
+	planted.MirrorMissesTombstones: 47,
 	planted.MirrorTrustsSource:     6,
 }
 

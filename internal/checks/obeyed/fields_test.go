@@ -17,7 +17,7 @@ import (
 )
 
 // scripts are the requests whose responses are compared with Apache Kafka's.
-var scripts = []string{"interop/differential/testdata/*.txt", "interop/differential/testdata/acls/*.txt"}
+var scripts = []string{"interop/differential/testdata/*.txt", "interop/differential/testdata/*/*.txt"}
 
 // TestRequestFields checks the fields of the advertised request versions; the package comment says how, and what that
 // proves.
