@@ -55,7 +55,7 @@ With --hosts, the load comes from other machines.`,
   kbench capacity -b kafka-1:9093 --command-config client.properties --events --codec zstd --keys 10000 --report capacity.html`,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 && workerOf(cmd) == nil { // a worker has got the file as flags
+			if len(args) == 1 && workerOf(cmd.Context()) == nil { // a worker has got the file as flags
 				if err := o.useScenario(args[0]); err != nil {
 					return err
 				}
@@ -106,7 +106,7 @@ func (o *capacityOptions) search(cmd *cobra.Command) error {
 		return err
 	}
 	defer runner.close()
-	if w := workerOf(cmd); w != nil {
+	if w := workerOf(cmd.Context()); w != nil {
 		return w.serveSteps(cmd.Context(), runner)
 	}
 	result, err := o.find(cmd, runner, given)

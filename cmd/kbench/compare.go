@@ -59,7 +59,7 @@ A system counts as better only if the whole 95 % confidence interval of the rati
 results) and results.json (all runs). Results of other scenarios in that directory are kept.
 
 For a broker on this machine, NAME=HOST:PORT,PID also measures its CPU and memory. NAME=HOST:PORT,PID,DIR allows scenarios
-that evict its log from the page cache. For brokers on other hosts, NAME=HOST:PORT,HOST:PID,HOST:PID reads the sum
+that evict its log from the page cache. For brokers on other hosts, NAME=HOST:PORT,PID@HOST,PID@HOST reads the sum
 through ssh. --hosts runs the load on other hosts. --systems names a JSON file with more details of each system.`,
 		Example: `  kbench compare kserver-1:9092 kafka-1:9092
   kbench compare new=kserver-1:9093 old=kafka-1:9093 --command-config new.properties --command-config old.properties --out results

@@ -37,7 +37,13 @@ func connect(ctx context.Context, o *commonOptions) (*connection, error) {
 	limited, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	if err = client.Ping(limited, cl); err == nil {
-		return &connection{cl, kadm.NewClient(cl), o.Timeout}, nil
+		c := &connection{cl, kadm.NewClient(cl), o.Timeout}
+		if w := workerOf(ctx); w != nil {
+			err = w.checkCluster(limited, c)
+		}
+		if err == nil {
+			return c, nil
+		}
 	}
 	client.Close(cl)
 	_, closedEarly := errors.AsType[*kgo.ErrFirstReadEOF](err)

@@ -52,9 +52,16 @@ func startCrew(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic, s
 	if c.cluster, err = connect(cmd.Context(), o); err != nil {
 		return nil, err
 	}
-	c.brokers, err = o.remote.watchBrokers(cmd.Context())
+	md, err := c.cluster.admin.BrokerMetadata(cmd.Context())
+	if err == nil {
+		c.brokers, err = o.remote.watchBrokers(cmd.Context())
+	}
+	environ := map[string]string{}
+	for _, name := range connectionVariables {
+		environ[name] = os.Getenv(name)
+	}
 	for i := 0; err == nil && i < len(shares); i++ {
-		err = o.remote.start(&c.workers, o.remote.hosts[i], job{Args: shares[i], Search: search})
+		err = o.remote.start(&c.workers, o.remote.hosts[i], job{Args: shares[i], Search: search, Environ: environ, Cluster: md.Cluster})
 	}
 	if err != nil {
 		c.close()
@@ -162,7 +169,7 @@ func (c *crew) merge(results []*report.Result) (*report.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	sum.Args, sum.Settings, sum.Endpoint.Topic, sum.Endpoint.Partitions = os.Args[1:], settings(c.cmd), c.o.topic, partitions
+	sum.Args, sum.Settings, sum.Endpoint.Topic, sum.Endpoint.Partitions = os.Args[1:], settings(c.cmd), c.o.topic+"-h*", partitions
 	if c.recorded != nil {
 		sum.Endpoint.Topics, sum.Endpoint.Partitions = c.recorded.Totals().Topics, c.recorded[0].Partitions
 	}

@@ -73,7 +73,7 @@ func TestHostsAddUp(t *testing.T) {
 	address, ssh := startForReplay(t), newFakeSSH(t)
 	common := append(ssh.flags("one,two"), "-b", address, "--warm-up", "0s", "-d", "1s")
 	r := measured(t, append([]string{"e2e", "-t", "t", "-p", "5", "--producers", "3", "-r", "300", "--verify", "--label", "a=b c",
-		"--topic-config", "cleanup.policy=delete", "--remote-broker", fmt.Sprint("broker:", os.Getpid())}, common...)...)
+		"--topic-config", "cleanup.policy=delete", "--remote-broker", fmt.Sprint(os.Getpid(), "@broker")}, common...)...)
 	ends, err := adminOf(t, address).ListEndOffsets(t.Context())
 	var stored, partitions int64
 	ends.Each(func(o kadm.ListedOffset) { stored, partitions = stored+o.Offset, partitions+1 })

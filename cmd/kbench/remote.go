@@ -25,7 +25,7 @@ type remoteOptions struct {
 	hosts   []string
 	ssh     string
 	kbench  string
-	brokers []string // HOST:PID
+	brokers []string // PID@HOST
 }
 
 // hostFlags are the flags of registerHosts.
@@ -41,7 +41,7 @@ func (o *remoteOptions) registerHosts(f *pflag.FlagSet) {
 
 func (o *remoteOptions) register(f *pflag.FlagSet) {
 	o.registerHosts(f)
-	f.StringSliceVar(&o.brokers, "remote-broker", nil, "`HOST:PID` of brokers on other hosts, to report the sum of their CPU time and memory")
+	f.StringSliceVar(&o.brokers, "remote-broker", nil, "`PID@HOST` of brokers on other hosts, to report their total CPU time and memory")
 }
 
 func (o *remoteOptions) validate(c *check, f *pflag.FlagSet) {
@@ -49,7 +49,7 @@ func (o *remoteOptions) validate(c *check, f *pflag.FlagSet) {
 	for _, broker := range o.brokers {
 		host, pid := splitBroker(broker)
 		hosts = append(hosts, host)
-		c.rule(pid > 0, "--remote-broker %s: give HOST:PID", broker)
+		c.rule(pid > 0, "--remote-broker %s: give PID@HOST", broker)
 	}
 	for _, host := range hosts {
 		c.rule(host != "" && host[0] != '-', "%q is no host", host)
@@ -65,9 +65,9 @@ func (o *remoteOptions) validate(c *check, f *pflag.FlagSet) {
 }
 
 func splitBroker(text string) (host string, pid int) {
-	i := max(0, strings.LastIndexByte(text, ':'))
-	pid, _ = strconv.Atoi(strings.TrimPrefix(text[i:], ":")) // 0 is refused
-	return text[:i], pid
+	number, host, _ := strings.Cut(text, "@")
+	pid, _ = strconv.Atoi(number) // 0 is refused
+	return host, pid
 }
 
 // host is a worker on another host.

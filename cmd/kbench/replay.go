@@ -74,7 +74,8 @@ func (o *workload) validateTraffic(c *check) {
 	var err error
 	r.traffic, err = traffic.ParseArgs(r.lines)
 	c.rule(err == nil, "%v", err)
-	c.rule(r.scale > 0 && r.scale*r.traffic.Totals().Rate <= maxRate, "--scale must be positive, and give at most %g records a second", maxRate)
+	rate := r.scale * r.traffic.Totals().Rate
+	c.rule(r.scale > 0 && rate <= maxRate, "--scale must be positive, and give at most %g records a second", maxRate)
 	for i, t := range r.traffic {
 		set := topicSet{scenario.TopicNames(fmt.Sprint(o.common.topic, "-", i), t.Count), t.Partitions, cmp.Or(t.Replicas, -1), t.Config, true}
 		maps.Copy(set.config, o.common.topicConfig)

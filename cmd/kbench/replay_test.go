@@ -127,7 +127,7 @@ func TestCompareRecordedTraffic(t *testing.T) {
 	t.Setenv(asKbench, "1")
 	file := writeScenario(t, "shop", shop)
 	short := strings.Fields("--scale 0.5 --rounds 1 --max-warm-up 0 -d 500ms --prime 500ms --warm-up 0s --limits=false --max-others 0")
-	onHosts := append(ssh.flags("one,two"), fmt.Sprintf("a=%s,broker:%d", a, os.Getpid()), "b="+b)
+	onHosts := append(ssh.flags("one,two"), fmt.Sprintf("a=%s,%d@broker", a, os.Getpid()), "b="+b)
 	for workload, args := range map[string][]string{
 		"load: recorded traffic: 4 producer(s) send 100 records": {"a=" + a, "b=" + b},
 		"load: in the first process, recorded traffic":           onHosts,
@@ -172,8 +172,8 @@ func TestWrongUsageOfRecordedTraffic(t *testing.T) {
 		"run FILE --hosts a,b,c,d,e,f,g,h,i,j":   "too few busy partitions",
 		"e2e --hosts a,b,c -p 2":                 "needs one of the --partitions",
 		"e2e --hosts=-v":                         "is no host",
-		"e2e --remote-broker a":                  "give HOST:PID",
-		"e2e --remote-broker a:1 --broker-pid 1": "--broker-pid does not apply",
+		"e2e --remote-broker a":                  "give PID@HOST",
+		"e2e --remote-broker 1@a --broker-pid 1": "--broker-pid does not apply",
 		"record --out shop.txt":                  "--out",
 		"record --topics (":                      "--topics",
 		"record --max-bytes 1":                   "--max-bytes must be",

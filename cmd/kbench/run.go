@@ -47,7 +47,7 @@ Driver files are not read: give their settings as flags, such as --acks, --linge
 
 // useFile takes the workload from a file, and reports whether that asks for a search.
 func (o *capacityOptions) useFile(cmd *cobra.Command, file string) (searches bool, _ error) {
-	if w := workerOf(cmd); w != nil { // the file has become its flags
+	if w := workerOf(cmd.Context()); w != nil { // the file has become its flags
 		return w.job.Search, nil
 	}
 	if filepath.Ext(file) == scenario.Extension {

@@ -87,7 +87,7 @@ func (s *session) newWindow(warmUp, duration time.Duration) (load.Window, error)
 	if err := s.o.together.await(s.cmd.Context()); err != nil {
 		return load.Window{}, err
 	}
-	if w := workerOf(s.cmd); w != nil {
+	if w := workerOf(s.cmd.Context()); w != nil {
 		if err := w.awaitStart(s.cmd.Context(), warmUp, duration); err != nil {
 			return load.Window{}, err
 		}
@@ -222,7 +222,7 @@ func (s *session) finish(err error) error {
 }
 
 func (s *session) publish() error {
-	if w := workerOf(s.cmd); w != nil {
+	if w := workerOf(s.cmd.Context()); w != nil {
 		w.result = s.result
 		return nil
 	}

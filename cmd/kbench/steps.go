@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -136,9 +137,13 @@ func (r *localSteps) run(step *report.Step) (*report.Result, error) {
 		return nil, err
 	}
 	seconds := o.common.duration.Seconds()
+	produced := s.produced.Counts()
+	anyDue := slices.ContainsFunc(result.Replay, func(l report.Replayed) bool { return l.Generated > 0 })
+	if o.replay.traffic != nil && err == nil && !anyDue {
+		return nil, fmt.Errorf("no batch of the file was due in a step of %v: raise --step and --duration", o.common.duration)
+	}
 	step.Achieved = float64(result.Produce.Records) / seconds
 	step.Behind = err != nil || !held(result.Produce.Records, result.Produce.Latency)
-	produced := s.produced.Counts()
 	producersHeld := produced.Failed+produced.Unsent == 0 && held(produced.Records, s.produced.Latency.Total())
 	if e2e := result.EndToEnd; e2e != nil && result.Consume.TargetRate > 0 {
 		copies := result.Consume.TargetRate / step.Rate

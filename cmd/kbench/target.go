@@ -55,7 +55,8 @@ func (o *commonOptions) topicSets() []topicSet {
 	if len(o.sets) > 0 {
 		return o.sets
 	}
-	return []topicSet{{names: scenario.TopicNames(o.topic, o.topics), partitions: o.partitions, replicas: o.replication, config: o.topicConfig}}
+	names := scenario.TopicNames(o.topic, o.topics)
+	return []topicSet{{names: names, partitions: o.partitions, replicas: o.replication, config: o.topicConfig}}
 }
 
 // openTarget connects, creates the topics that are absent and checks the others, and waits until all partitions have leaders.
@@ -100,7 +101,8 @@ func (t *target) open(ctx context.Context, o *commonOptions) error {
 		for i, name := range set.names {
 			wanted := len(o.sets) > 0 || (o.flags.Changed("partitions") && o.partitions > 0)
 			if have := len(leaders[i]); wanted && have != set.partitions {
-				return fmt.Errorf("topic %s exists with %d partitions, not %d; leave out --partitions, or give another --topic", name, have, set.partitions)
+				return fmt.Errorf("topic %s exists with %d partitions, not %d; leave out --partitions, or give another --topic",
+					name, have, set.partitions)
 			}
 		}
 		leaders = leaders[len(set.names):]

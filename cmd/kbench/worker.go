@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"kserver/client/connflags"
 	"kserver/cmd/kbench/internal/load"
 	"kserver/cmd/kbench/internal/remote"
 	"kserver/cmd/kbench/internal/report"
@@ -38,6 +40,13 @@ type job struct {
 	Args      []string `json:"args,omitempty"` // of a kbench command
 	Search    bool     `json:"search,omitempty"`
 	BrokerPID int      `json:"broker_pid,omitempty"`
+	// Environ has the crew's values of connectionVariables, and Cluster the id of the cluster that the crew has found with them.
+	Environ map[string]string `json:"environ,omitempty"`
+	Cluster string            `json:"cluster,omitempty"`
+}
+
+var connectionVariables = []string{
+	connflags.EnvBootstrap, connflags.EnvUser, connflags.EnvPassword, connflags.EnvProfile, connflags.EnvFile,
 }
 
 // window is a load.Window that begins on arrival.
@@ -57,8 +66,8 @@ type worker struct {
 type workerKey struct{}
 
 // workerOf returns the worker that runs a command, or nil.
-func workerOf(cmd *cobra.Command) *worker {
-	w, _ := cmd.Context().Value(workerKey{}).(*worker)
+func workerOf(ctx context.Context) *worker {
+	w, _ := ctx.Value(workerKey{}).(*worker)
 	return w
 }
 
@@ -94,11 +103,25 @@ func (w *worker) serve(ctx context.Context) error {
 	case w.job.BrokerPID > 0:
 		return w.watchBroker(ctx)
 	}
+	for _, name := range connectionVariables { // the host's own could select another cluster
+		if err := os.Setenv(name, w.job.Environ[name]); err != nil {
+			return err
+		}
+	}
 	root := newRootCommand()
 	root.SetOut(io.Discard)
 	root.SetErr(io.Discard)
 	root.SetArgs(w.job.Args)
 	return root.ExecuteContext(context.WithValue(ctx, workerKey{}, w))
+}
+
+// checkCluster fails if an address such as localhost, or a file of this host, leads to another cluster than the crew's.
+func (w *worker) checkCluster(ctx context.Context, c *connection) error {
+	md, err := c.admin.BrokerMetadata(ctx)
+	if err == nil && md.Cluster != w.job.Cluster {
+		err = fmt.Errorf("from there, the same address leads to the cluster %s instead of %s", md.Cluster, w.job.Cluster)
+	}
+	return err
 }
 
 // awaitStart waits until all workers are ready.

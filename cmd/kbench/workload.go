@@ -168,7 +168,9 @@ func (o *workload) measure(s *session) error {
 
 // produceAndConsume runs the clients, and fills in the flows of the result. The rates are those asked for. Without s.consumed it runs
 // only the producers. lag counts the acknowledged records that the consumers lack.
-func (o *workload) produceAndConsume(s *session, w load.Window, producers, consumers *fleet, rate, consumed float64, lag func() int64) error {
+func (o *workload) produceAndConsume(
+	s *session, w load.Window, producers, consumers *fleet, rate, consumed float64, lag func() int64,
+) error {
 	if s.consumed == nil {
 		err := s.measure(w, liveState("produce", s.produced), func(ctx context.Context) error { return producers.run(ctx, s.produced) })
 		s.result.Produce = s.flow(s.produced, rate)

@@ -52,11 +52,20 @@ func (d Distribution) At(fraction float64) float64 {
 }
 
 // summaryPercents are the weights of a summary's buckets. The last are narrow, because the largest values may have most of the bytes.
-var summaryPercents = []float64{10, 20, 20, 20, 20, 9, 1}
+var summaryPercents = []float64{10, 20, 20, 20, 20, 9, 0.9, 0.1}
 
-// Summary returns a few buckets with nearly the same mean and shape. d must be sorted by value.
+// Summary returns a few buckets with nearly the same mean and shape. d must be sorted by value. The value 0, which stands for
+// tombstones or idle partitions, keeps its own bucket.
 func (d Distribution) Summary() (short Distribution) {
 	const alike = 1.1
+	if len(d) > 1 && d[0].Value == 0 {
+		share := d[0].Weight / d.total()
+		short = Distribution{{0, 100 * share}}
+		for _, b := range d[1:].Summary() {
+			short = append(short, Bucket{b.Value, b.Weight * (1 - share)})
+		}
+		return short
+	}
 	total, i, used := d.total(), 0, 0.0 // used is the weight of d[i] that earlier buckets have
 	for _, percent := range summaryPercents {
 		sum, weight := 0.0, total*percent/100

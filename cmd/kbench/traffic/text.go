@@ -48,6 +48,7 @@ const (
 	maxValueBytes = 64 << 20
 	maxBatch      = 1_000_000
 	maxBatchBytes = 1 << 30
+	maxRequest    = 10_000_000 // records
 	maxKeyBytes   = 1 << 20
 	maxHeaders    = 1000
 )
@@ -157,6 +158,9 @@ func (all *Traffic) Add(words []string) error {
 		if err := setFields(p.fields(), words[1:], nil); err != nil {
 			return err
 		}
+		if t.Compacted() && p.Keys == 0 {
+			return errors.New("the producers of compacted topics need keys")
+		}
 		t.Producers = append(t.Producers, p)
 		return p.check()
 	}
@@ -214,6 +218,8 @@ func (p *Producers) check() error {
 		return fmt.Errorf("a value may have %d bytes, and a batch %d records or %d bytes", maxValueBytes, maxBatch, maxBatchBytes)
 	case slices.ContainsFunc(p.Batch, func(b Bucket) bool { return b.Value < 1 }) || p.Request < 1 || p.Ratio == 0:
 		return errors.New("batch and request must be at least 1, and ratio above 0")
+	case p.Request > MaxPartitions || p.Request*p.Batch.Mean() > maxRequest:
+		return fmt.Errorf("a request may have %d batches, and %d records", MaxPartitions, maxRequest)
 	case !slices.Contains([]string{"all", "1", "0"}, p.Acks):
 		return errors.New("acks must be all, 1 or 0")
 	case p.Acks != "all" && (p.Idempotent || p.Transaction > 0):

@@ -7,6 +7,8 @@ package traffic
 import (
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 )
 
 // Traffic lists sets of topics.
@@ -49,6 +51,25 @@ type Producers struct {
 
 // AllPartitions counts the partitions of all topics of the set.
 func (t *Topics) AllPartitions() int { return t.Count * t.Partitions }
+
+// MaxMessageKey is the setting that limits a batch.
+const MaxMessageKey = "max.message.bytes"
+
+// MaxMessageBytes returns that limit, or Kafka's default.
+func (t *Topics) MaxMessageBytes() int {
+	if n, err := strconv.Atoi(t.Config[MaxMessageKey]); err == nil {
+		return n
+	}
+	return 1048588
+}
+
+// Compacted reports whether the topics are compacted, and so refuse records without a key.
+func (t *Topics) Compacted() bool { return strings.Contains(t.Config["cleanup.policy"], "compact") }
+
+// LargestRecord returns the bytes of the largest value, with its key and headers.
+func (p *Producers) LargestRecord() int {
+	return int(p.Size.Max()) + p.KeySize + int(p.Headers+1)*(p.HeaderSize+8)
+}
 
 // Transactional reports whether any producer of the topics uses transactions.
 func (t *Topics) Transactional() bool {

@@ -37,7 +37,7 @@ func randomTraffic(rng *rand.Rand) (all Traffic) {
 		for range rng.IntN(3) {
 			p := NewProducers()
 			p.Count, p.Rate, p.Size = count(20), number(), list()
-			if rng.IntN(2) == 0 {
+			if rng.IntN(2) == 0 || t.Compacted() {
 				p.Batch, p.Request, p.Codec, p.Ratio, p.Idempotent, p.Transaction = list(), float64(count(9)), "zstd", number(), true, number()
 				p.Keys, p.KeySize, p.KeySkew, p.Headers, p.HeaderSize = count(1e9), count(99), float64(count(20))/10, number(), count(99)
 			} else {

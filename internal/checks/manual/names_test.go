@@ -46,7 +46,8 @@ func isKey(name string) bool {
 var (
 	dotted = regexp.MustCompile(`^([a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+)(?:=|$)`)
 	// notKeys matches dotted names that are files, hosts, packages or functions.
-	notKeys = regexp.MustCompile(`^org\.apache\.|\.(avsc|com|conf|crt|csr|d|deb|example|go|gz|html|io|json|key|keytab|log|md|org|out|p12|pem|pid|properties|proto|rpm|scenario|service|sh|txt|yaml|yml)$`)
+	notKeys = regexp.MustCompile(`^org\.apache\.|\.(avsc|com|conf|crt|csr|d|deb|example|go|gz|html|io|json|key|keytab|` +
+		`log|md|org|out|p12|pem|pid|properties|proto|rpm|scenario|service|sh|txt|yaml|yml)$`)
 	// openPart matches the placeholders that the documentation uses in keys.
 	openPart = regexp.MustCompile(`\b(NAME|PARAMETER|ID)\b`)
 )

@@ -102,7 +102,7 @@ func (s *Search) doubt(bad *report.Step) string {
 	case smallBuffer && !moreProducersFailed:
 		return "the buffers of kbench's producers may have been too small; raise --buffered or --producers"
 	case bad.OnlyConsumers:
-		return "only the consumers fell behind; more --consumers and --partitions show whether kbench has too few"
+		return "only the consumers fell behind; more consumers and partitions show whether kbench has too few"
 	}
 	return ""
 }

@@ -178,7 +178,7 @@ func TestNamesTheLimit(t *testing.T) {
 		"late on shared CPUs": {model{limit: 9000, local: true, adjust: late(99)}, 0, report.LimitUnknown, "a machine of its own"},
 		"linger":              {model{limit: 9000, linger: 20 * time.Millisecond, adjust: lingers}, 0, report.LimitKbench, "--linger"},
 		"harmless linger":     {model{limit: 9000, linger: time.Millisecond, adjust: lingers}, 0, report.LimitCluster, "the p99 was 21ms"},
-		"consumers":           {model{limit: 9000, adjust: onlyConsumers}, 0, report.LimitUnknown, "--consumers"},
+		"consumers":           {model{limit: 9000, adjust: onlyConsumers}, 0, report.LimitUnknown, "more consumers"},
 		"max rate":            {model{limit: 9000}, 5000, report.LimitMaxRate, "--max-rate"},
 	} {
 		if found, _ := search(t, &tt.model, tt.maxRate); found.Limit != tt.limit || !strings.Contains(found.Sentence(), tt.reason) {

@@ -24,7 +24,7 @@ type System struct {
 	Address string `json:"address,omitempty"` // host:port of a Kafka endpoint
 	PID     int    `json:"pid,omitempty"`     // of the broker, 0 for unknown: then its CPU and memory are not reported
 	Dir     string `json:"dir,omitempty"`     // the broker's data directory; if empty, scenarios that evict are rejected
-	// RemoteBrokers are its processes on other hosts, as HOST:PID. They take the place of PID.
+	// RemoteBrokers are its processes on other hosts, as PID@HOST. They take the place of PID.
 	RemoteBrokers []string `json:"remote_brokers,omitempty"`
 	// Args are added to every command of kbench on this system.
 	Args []string `json:"args,omitempty"`
@@ -43,12 +43,12 @@ type System struct {
 // ErrSystem is returned for systems that cannot be compared.
 var ErrSystem = errors.New("invalid system")
 
-// ParseSystem reads NAME=ADDRESS[,PID[,DIR]], or NAME=ADDRESS,HOST:PID[,HOST:PID...].
+// ParseSystem reads NAME=ADDRESS[,PID[,DIR]], or NAME=ADDRESS,PID@HOST[,PID@HOST...].
 func ParseSystem(text string) (System, error) {
 	name, rest, _ := strings.Cut(text, "=")
 	parts := strings.SplitN(rest, ",", 3)
 	s := System{Name: name, Address: parts[0]}
-	if len(parts) > 1 && strings.Contains(parts[1], ":") {
+	if len(parts) > 1 && strings.Contains(parts[1], "@") {
 		s.RemoteBrokers = strings.Split(rest, ",")[1:]
 		return s, s.validate()
 	}

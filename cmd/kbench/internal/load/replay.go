@@ -40,7 +40,7 @@ type Replay struct {
 
 // NewReplay completes o, which has the settings of the connection, for producers of a set with these topics.
 func NewReplay(o *ProduceOptions, set *traffic.Topics, p *traffic.Producers, topics []string) (r *Replay, err error) {
-	const defaultMaxBatch = 1 << 20
+	const defaultMaxBatch, maxBufferedRecords, maxBufferedBytes = 1 << 20, 4 << 20, 1 << 30
 	r = &Replay{set: set, producers: p, topics: topics}
 	if o.Codec, err = wire.ParseCodec(p.Codec); err != nil {
 		return nil, err
@@ -48,8 +48,9 @@ func NewReplay(o *ProduceOptions, set *traffic.Topics, p *traffic.Producers, top
 	o.Replay, o.Topic, o.Producers, o.Rate, o.RecordSize = r, topics[0], p.Count, p.Rate, int(p.Size.Mean())
 	o.Acks = map[string]int16{"all": -1, "1": 1, "0": 0}[p.Acks]
 	o.Idempotent, o.Linger = p.Idempotent || p.Transaction > 0, replayLinger
-	o.BatchBytes = max(defaultMaxBatch, int(p.Size.Max())+p.KeySize+int(p.Headers+1)*(p.HeaderSize+8)+recordOverheadBytes)
-	o.Buffered = max(o.Buffered, 2*int(p.Batch.Max()*p.Request))
+	o.BatchBytes = max(min(defaultMaxBatch, set.MaxMessageBytes()), p.LargestRecord()+recordOverheadBytes)
+	affordable := min(maxBufferedRecords, maxBufferedBytes/(o.RecordSize+1)) / p.Count
+	o.Buffered = max(o.Buffered, min(2*int(p.Batch.Max()*p.Request), affordable))
 	if p.Transaction > 0 {
 		o.TransactionRecords = max(1, int(p.Transaction+0.5))
 	}
@@ -88,7 +89,11 @@ func (p *kgoProducer) replay(ctx, drain context.Context, clock pace.Clock) error
 	turns := newTurns(r.set, r.producers)
 	// A request is due with its first record. The producers begin at random times, so that they do not send in step.
 	schedule := pace.Split(p.m.Window.Start, p.o.Rate/float64(p.o.Producers), 0, 1)
-	schedule.Start += int64(rand.Float64() * schedule.Interval * g.Batch.Mean() * g.Request)
+	delay := rand.Float64() * schedule.Interval * g.Batch.Mean() * g.Request
+	if delay >= float64(end-schedule.Start) {
+		return nil
+	}
+	schedule.Start += int64(delay)
 	pacer := pace.New(schedule, clock)
 	txn := replayTransaction{p: p}
 	for due, ok := pacer.Wait(ctx, end); ok; due, ok = pacer.Wait(ctx, end) {
@@ -96,12 +101,12 @@ func (p *kgoProducer) replay(ctx, drain context.Context, clock pace.Clock) error
 			p.m.Unsent(1 + pacer.Left(end))
 			break
 		}
-		if err := txn.begin(); err != nil {
+		if err := txn.begin(due); err != nil {
 			return err
 		}
 		records := p.request(drain, g, turns, due)
 		pacer.Skip(records - 1)
-		if err := txn.add(drain, records); err != nil {
+		if err := txn.add(drain, records, float64(due)+float64(records)*schedule.Interval); err != nil {
 			return err
 		}
 	}
@@ -142,25 +147,34 @@ func (p *kgoProducer) request(ctx context.Context, g *generator, turns *turns, d
 	return records
 }
 
+// maxTransactionTime ends a transaction well before its timeout, also if a low --scale leaves it without its records.
+const maxTransactionTime = 15 * time.Second
+
 // replayTransaction ends a producer's transactions after the recorded number of records. Without transactions it does nothing.
 type replayTransaction struct {
 	p       *kgoProducer
 	open    bool
+	began   int64
 	records int // past the last full transaction, so that the mean stays when a request does not fit
 }
 
-func (t *replayTransaction) begin() error {
+func (t *replayTransaction) begin(due int64) error {
 	if t.open || t.p.o.TransactionRecords == 0 {
 		return nil
 	}
-	t.open = true
+	t.open, t.began = true, due
 	return t.p.client.BeginTransaction()
 }
 
-func (t *replayTransaction) add(ctx context.Context, records int) error {
+// add counts the records of a request. The next request is due at nextDue.
+func (t *replayTransaction) add(ctx context.Context, records int, nextDue float64) error {
 	t.records += records
-	if !t.open || t.records < t.p.o.TransactionRecords {
+	canWait := t.records < t.p.o.TransactionRecords && nextDue-float64(t.began) < float64(maxTransactionTime)
+	if !t.open || canWait {
 		return nil
+	}
+	if t.records < t.p.o.TransactionRecords {
+		t.records = 0
 	}
 	t.records %= t.p.o.TransactionRecords
 	return t.commit(ctx)

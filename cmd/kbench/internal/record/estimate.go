@@ -2,6 +2,7 @@ package record
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -9,36 +10,60 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// markers holds the transaction markers of a topic's samples in one round, by producer id.
-type markers map[int64][]marker
+// moments holds some batches of a topic's samples in one round, by producer id.
+type moments map[int64][]moment
 
-type marker struct {
-	of        *tally
-	ms        int64
-	epoch     int16
-	partition int
-	weight    float64
+type moment struct {
+	of *tally
+	// ms is the time of the batch's last record, and spanMs how much earlier its first one is.
+	ms, spanMs int64
+	epoch      int16
+	partition  int
+	weight     float64
 }
 
-// add notes a marker that ends records of a tally, which is nil if the sample has none.
-func (m markers) add(of *tally, b recordbatch.Batch, partition int, weight float64) {
-	if of != nil {
-		m[b.ProducerID()] = append(m[b.ProducerID()], marker{of, b.MaxTimestamp(), b.ProducerEpoch(), partition, weight})
+// add notes a batch of a tally, or a marker that ends records of it. That is nil if the sample has none.
+func (m moments) add(of *tally, b recordbatch.Batch, partition int, weight float64) {
+	if id := b.ProducerID(); of != nil && id >= 0 {
+		m[id] = append(m[id], moment{of, b.MaxTimestamp(), max(0, b.MaxTimestamp()-b.BaseTimestamp()), b.ProducerEpoch(), partition, weight})
 	}
 }
 
-// countTransactions adds the transactions to the tallies. One has a marker in each of its partitions, at nearly the same time.
-func (m markers) countTransactions() {
-	const togetherMs = 20
-	for _, own := range m {
-		slices.SortFunc(own, func(a, b marker) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.epoch, b.epoch)) })
-		for len(own) > 0 {
-			first, seen, weight := own[0], map[int]bool{}, 0.0
-			for len(own) > 0 && own[0].epoch == first.epoch && own[0].ms-first.ms <= togetherMs && !seen[own[0].partition] {
-				seen[own[0].partition], weight, own = true, weight+own[0].weight, own[1:]
+// together yields the batches that a producer has written to different partitions at nearly the same time, and their weight.
+// Batches that wait for the same request differ by up to the producer's linger, for which its longest batch stands.
+func (m moments) together(withinMs int64) iter.Seq2[[]moment, float64] {
+	return func(yield func([]moment, float64) bool) {
+		for _, own := range m {
+			slices.SortFunc(own, func(a, b moment) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.epoch, b.epoch)) })
+			lingerMs := slices.MaxFunc(own, func(a, b moment) int { return cmp.Compare(a.spanMs, b.spanMs) }).spanMs
+			for len(own) > 0 {
+				first, seen, weight := own[0], map[int]bool{}, 0.0
+				for _, next := range own {
+					if next.epoch != first.epoch || next.ms-first.ms-lingerMs > withinMs || seen[next.partition] {
+						break
+					}
+					seen[next.partition], weight = true, weight+next.weight
+				}
+				if !yield(own[:len(seen)], weight) {
+					return
+				}
+				own = own[len(seen):]
 			}
-			first.of.transactions += weight / float64(len(seen))
 		}
+	}
+}
+
+// countTransactions adds markers to the tallies. A transaction has one in each of its partitions.
+func (m moments) countTransactions() {
+	for markers, weight := range m.together(20) {
+		markers[0].of.transactions += weight / float64(len(markers))
+	}
+}
+
+// countCompanions adds batches to the tallies. Each partition of the sample stands for perSampled ones.
+func (m moments) countCompanions(perSampled float64) {
+	for batches, weight := range m.together(2) {
+		batches[0].of.companions += weight * float64(len(batches)-1) * perSampled
 	}
 }
 

@@ -40,17 +40,17 @@ func TestEstimateKeys(t *testing.T) {
 }
 
 func TestCountTransactions(t *testing.T) {
-	at := func(ms int64, partition int) marker { return marker{ms: ms, partition: partition, weight: 1} }
+	at := func(ms int64, partition int) moment { return moment{ms: ms, partition: partition, weight: 1} }
 	for name, tt := range map[string]struct {
-		markers markers
+		markers moments
 		want    float64
 	}{
-		"one in three partitions":   {markers{1: {at(5, 0), at(0, 1), at(9, 2)}}, 1},
-		"two, far apart":            {markers{1: {at(0, 0), at(500, 1)}}, 2},
-		"two in quick succession":   {markers{1: {at(0, 0), at(4, 0), at(1, 1)}}, 2},
-		"two epochs":                {markers{1: {at(0, 0), {ms: 1, partition: 1, epoch: 1, weight: 1}}}, 2},
-		"two producers":             {markers{1: {at(0, 0)}, 2: {at(0, 1)}}, 2},
-		"samples of unequal weight": {markers{1: {{weight: 2}, {partition: 1, weight: 4}}}, 3},
+		"one in three partitions":   {moments{1: {at(5, 0), at(0, 1), at(9, 2)}}, 1},
+		"two, far apart":            {moments{1: {at(0, 0), at(500, 1)}}, 2},
+		"two in quick succession":   {moments{1: {at(0, 0), at(4, 0), at(1, 1)}}, 2},
+		"two epochs":                {moments{1: {at(0, 0), {ms: 1, partition: 1, epoch: 1, weight: 1}}}, 2},
+		"two producers":             {moments{1: {at(0, 0)}, 2: {at(0, 1)}}, 2},
+		"samples of unequal weight": {moments{1: {{weight: 2}, {partition: 1, weight: 4}}}, 3},
 	} {
 		counted := newTally()
 		for _, own := range tt.markers {

@@ -97,6 +97,7 @@ type recorder struct {
 // gaps counts what could not be seen.
 type gaps struct {
 	unlisted    int // partitions whose end was unknown in some round
+	appeared    int // partitions that were not there at first
 	groups      int // that could not be described
 	groupsErr   bool
 	memberless  int // groups that commit without members
@@ -126,6 +127,7 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 		r.sampleRound(ctx, round, time.Now().Add(max(o.Duration/rounds, minSampleTime)))
 		o.Progress(round, rounds)
 	}
+	r.readConfigs(ctx) // of the topics that have appeared since
 	r.readGroups(ctx, commits)
 	if err := ctx.Err(); err != nil {
 		return "", err
@@ -145,18 +147,28 @@ func (r *recorder) listTopics(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list the topics: %w", err)
 	}
+	if r.addPartitions(details) == 0 {
+		return errors.New("there is no topic to record, or the user may describe none")
+	}
+	return nil
+}
+
+// addPartitions adds the topics and partitions that are not known yet, and counts the latter.
+func (r *recorder) addPartitions(details kadm.TopicDetails) (added int) {
 	for _, d := range details.Sorted() {
 		if len(d.Partitions) == 0 || (r.Topics != nil && !r.Topics.MatchString(d.Topic)) {
 			continue
 		}
-		t := &topic{name: d.Topic, id: d.ID, replicas: d.Partitions.NumReplicas(), tallies: map[class]*tally{}}
-		t.partitions = slices.Repeat([]partition{{leader: -1, end: -1}}, len(d.Partitions))
-		r.topics, r.byName[t.name] = append(r.topics, t), t
+		t := r.byName[d.Topic]
+		if t == nil {
+			t = &topic{name: d.Topic, id: d.ID, replicas: d.Partitions.NumReplicas(), tallies: map[class]*tally{}}
+			r.topics, r.byName[t.name] = append(r.topics, t), t
+		}
+		for ; len(t.partitions) < len(d.Partitions); added++ {
+			t.partitions = append(t.partitions, partition{leader: -1, end: -1})
+		}
 	}
-	if len(r.topics) == 0 {
-		return errors.New("there is no topic to record, or the user may describe none")
-	}
-	return nil
+	return added
 }
 
 func (r *recorder) names() []string { return slices.Sorted(maps.Keys(r.byName)) }
@@ -164,6 +176,7 @@ func (r *recorder) names() []string { return slices.Sorted(maps.Keys(r.byName)) 
 // readEnds begins a round: it finds the leaders, and how much each partition has grown.
 func (r *recorder) readEnds(ctx context.Context) error {
 	details, detailsErr := within(ctx, r, r.admin.ListTopics)
+	r.appeared += r.addPartitions(details) // one that was only hidden has old records, so none counts from offset 0
 	// A topic that was deleted meanwhile is left out, and a broker that is down fails only its own partitions.
 	present := slices.DeleteFunc(r.names(), func(name string) bool { return !details.Has(name) })
 	if len(present) == 0 {
@@ -209,7 +222,8 @@ var plainValue = regexp.MustCompile(`^(-?[0-9.]+|((compact|delete),?)+|uncompres
 
 // readConfigs reads the settings that an operator has chosen. The defaults of a broker belong to that broker, and not to the traffic.
 func (r *recorder) readConfigs(ctx context.Context) {
-	for names := range slices.Chunk(r.names(), namesAtOnce) {
+	unread := slices.DeleteFunc(r.names(), func(name string) bool { return r.byName[name].config != nil })
+	for names := range slices.Chunk(unread, namesAtOnce) {
 		resources, _ := within(ctx, r, r.admin.DescribeTopicConfigs, names...) // the file counts the topics without settings
 		for _, resource := range resources {
 			t := r.byName[resource.Name]

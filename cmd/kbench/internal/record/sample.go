@@ -62,23 +62,29 @@ func (r *recorder) sampleRound(ctx context.Context, round int, deadline time.Tim
 func (r *recorder) sampleTopic(ctx context.Context, t *topic, allowed int64) {
 	var chosen []int
 	var grown int64
-	for range t.partitions {
+	active := 0
+	for _, p := range t.partitions {
+		if p.grown > 0 {
+			active++
+		}
 		if len(chosen) < maxPartitionsInRound && t.partitions[t.next].grown > 0 {
 			chosen, grown = append(chosen, t.next), grown+t.partitions[t.next].grown
 		}
 		t.next = (t.next + 1) % len(t.partitions)
 	}
-	limit, markers := t.bytes+allowed, markers{}
+	limit, markers, written, sampled := t.bytes+allowed, moments{}, moments{}, 0
 	for _, i := range chosen {
 		if t.bytes >= limit || t.denied {
 			break
 		}
 		p := &t.partitions[i]
 		batches := r.read(ctx, t, i, int64(float64(allowed)*float64(p.grown)/float64(grown)))
-		r.tallyBatches(t, i, batches, markers)
+		r.tallyBatches(t, i, batches, markers, written)
+		sampled++
 		t.next = (i + 1) % len(t.partitions)
 	}
 	markers.countTransactions()
+	written.countCompanions(float64(active-1) / float64(max(1, sampled-1)))
 	for _, counted := range t.tallies {
 		counted.endRound()
 	}
@@ -123,7 +129,7 @@ func (r *recorder) fetch(ctx context.Context, t *topic, index int, offset int64,
 }
 
 // tallyBatches counts a sample of one partition's last round. Its batches stand for all of that round.
-func (r *recorder) tallyBatches(t *topic, index int, batches []recordbatch.Batch, markers markers) {
+func (r *recorder) tallyBatches(t *topic, index int, batches []recordbatch.Batch, markers, written moments) {
 	if len(batches) == 0 {
 		return
 	}
@@ -144,6 +150,7 @@ func (r *recorder) tallyBatches(t *topic, index int, batches []recordbatch.Batch
 			continue
 		}
 		t.tallies[c] = counted
+		written.add(counted, batch, index, weight)
 		if c.transactional {
 			open[batch.ProducerID()] = counted
 		}

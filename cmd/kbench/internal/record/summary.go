@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,8 +25,8 @@ const (
 	minClassShare = 0.01
 	// requestsPerProducer is what a producer without an id is assumed to send in a second, at most.
 	requestsPerProducer = 500
-	// assumedBytes is the size of the records of a topic without a sample.
-	assumedBytes = 1000
+	// assumedBytes is the size of the records of a topic without a sample, and assumedKeys their keys if it is compacted.
+	assumedBytes, assumedKeys = 1000, 10_000
 )
 
 // scale returns the factor from the sums of a topic's tallies to the whole recording.
@@ -41,18 +42,33 @@ func (t *topic) load() (load [3]float64) {
 	return load
 }
 
-// assumeSample gives a topic that has got records, but has no sample, one record of the assumed kind.
-func (t *topic) assumeSample() (assumed bool) {
+// lacksSample reports whether a topic has got records, of which none was read.
+func (t *topic) lacksSample() bool {
 	maps.DeleteFunc(t.tallies, func(_ class, counted *tally) bool { return counted.records == 0 })
-	if t.total() == 0 || len(t.tallies) > 0 {
-		return false
+	return t.total() > 0 && len(t.tallies) == 0
+}
+
+// assumeSamples gives each topic that lacks a sample that of a topic with a similar rate. One that the user may not read is
+// probably unlike the others, and gets a record of assumedBytes.
+func (r *recorder) assumeSamples() {
+	plain := newTally()
+	plain.sums = sums{records: 1, batches: 1, plain: assumedBytes, packed: assumedBytes}
+	plain.sizes.add(assumedBytes, 1)
+	plain.batchSizes.add(1, 1)
+	models := slices.DeleteFunc(slices.Clone(r.topics), func(t *topic) bool { return t.lacksSample() || t.total() == 0 })
+	byTotal := func(a, b *topic) int { return cmp.Compare(a.total(), b.total()) }
+	slices.SortStableFunc(models, byTotal)
+	for _, t := range r.topics {
+		switch {
+		case !t.lacksSample():
+		case t.denied || len(models) == 0:
+			t.tallies, t.offsets = map[class]*tally{{}: plain}, 1
+		default:
+			i, _ := slices.BinarySearchFunc(models, t, byTotal)
+			model := models[min(i, len(models)-1)]
+			t.tallies, t.offsets = model.tallies, model.offsets
+		}
 	}
-	counted := newTally()
-	counted.sums = sums{records: 1, batches: 1, plain: assumedBytes, packed: assumedBytes}
-	counted.sizes.add(assumedBytes, 1)
-	counted.batchSizes.add(1, 1)
-	t.tallies[class{}], t.offsets = counted, 1
-	return true
 }
 
 // joinUncompressed adds uncompressed batches to the compressed ones of the same producers. Clients send whichever is smaller.
@@ -104,7 +120,8 @@ func (r *recorder) sets() (sets [][]*topic) {
 
 // describe describes a set of topics.
 func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
-	out := &traffic.Topics{Name: name, Count: len(set), Replicas: set[0].replicas, Groups: groupsOf(set), Config: maps.Clone(set[0].config)}
+	out := &traffic.Topics{Name: name, Count: len(set), Replicas: set[0].replicas, Groups: groupsOf(set), Config: map[string]string{}}
+	maps.Copy(out.Config, set[0].config)
 	delete(out.Config, tiered)
 	rates := histogram{}
 	var partitions, total float64
@@ -125,7 +142,28 @@ func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
 		out.Skew = skew
 	}
 	out.Producers = r.producersOf(set)
+	makeAcceptable(out, set)
 	return out
+}
+
+// makeAcceptable lets the topics of a set accept what their producers send, although those are merged or assumed.
+func makeAcceptable(out *traffic.Topics, set []*topic) {
+	const batchOverhead = 1 << 10
+	limit := 0
+	for _, t := range set {
+		limit = max(limit, (&traffic.Topics{Config: t.config}).MaxMessageBytes())
+	}
+	for _, p := range out.Producers {
+		if p.LargestRecord() > limit {
+			limit = p.LargestRecord() + batchOverhead
+		}
+		if out.Compacted() && p.Keys == 0 {
+			p.Keys = assumedKeys
+		}
+	}
+	if limit != out.MaxMessageBytes() {
+		out.Config[traffic.MaxMessageKey] = strconv.Itoa(limit)
+	}
 }
 
 // groupsOf returns the members of the groups that read a set. Those of several topics become as many groups as read the mean record.
@@ -167,9 +205,9 @@ func (m *merged) add(t *topic, counted *tally) {
 			}
 		}
 		keys, exponent := estimateKeys(counted.keys)
-		m.keys, m.exponent = m.keys+keys*float64(len(t.partitions))/sampled, m.exponent+exponent*counted.keyed*t.scale()
+		m.keys, m.exponent = m.keys+keys*float64(len(t.partitions))/max(sampled, 1), m.exponent+exponent*counted.keyed*t.scale()
 		if m.idempotent { // the usual client without ids is librdkafka, which sends one batch in a request
-			atOnce = batchesAtOnce(counted.batchKeys/counted.batches, shares)
+			atOnce = min(batchesAtOnce(counted.batchKeys/counted.batches, shares), 1+counted.companions/counted.batches)
 		}
 	}
 	m.requests += counted.batches * t.scale() / atOnce
@@ -225,6 +263,7 @@ func (r *recorder) file() (string, error) {
 		t.joinUncompressed()
 	}
 	notes := r.notes()
+	r.assumeSamples()
 	var all traffic.Traffic
 	for i, set := range r.sets() {
 		name := fmt.Sprint("topic-", i+1)
@@ -252,7 +291,7 @@ func (r *recorder) file() (string, error) {
 		fmt.Fprintf(&b, "%-9s %s\n", line[0], strings.Join(line[1:], " "))
 	}
 	b.WriteString(runLines)
-	if sum.Consumed > 0 {
+	if slices.ContainsFunc(all, func(t *traffic.Topics) bool { return len(t.Groups) > 0 && len(t.Producers) > 0 && !t.Transactional() }) {
 		b.WriteString(consumerLines)
 	}
 	b.WriteString(costLines)
@@ -287,14 +326,14 @@ func (r *recorder) notes() []string {
 			}
 		}
 		count(&anonymous, slices.ContainsFunc(slices.Collect(maps.Keys(t.tallies)), func(c class) bool { return !c.idempotent }))
-		count(&unsampled, t.assumeSample() && !t.denied)
+		count(&unsampled, t.lacksSample() && !t.denied)
 		count(&denied, t.denied)
 		count(&unconfigured, t.config == nil)
 		count(&inStore, t.config[tiered] != "")
 		count(&recompressed, t.config["compression.type"] != "")
 	}
 	notes := []string{
-		"Not seen: acks; all is assumed. The batches of a request are estimated from the keys of a batch.",
+		"Not seen: acks; all is assumed. The batches of a request are estimated from their keys and times.",
 		"Not seen: consumers without a group, and topics or groups that the user may not describe. Groups are assumed to keep up.",
 	}
 	add := func(n int, format string, args ...any) {
@@ -302,11 +341,13 @@ func (r *recorder) notes() []string {
 			notes = append(notes, fmt.Sprintf("Not seen: "+format+".", append([]any{n}, args...)...))
 		}
 	}
-	const assumption = "single uncompressed records of %d bytes are assumed"
-	add(denied, "the records of %d topic(s), which the user may not read; "+assumption, assumedBytes)
-	add(unsampled, "the records of %d topic(s), for lack of time or of --max-bytes; "+assumption, assumedBytes)
+	add(denied, "the records of %d topic(s), which the user may not read; single uncompressed records of %d bytes are assumed", assumedBytes)
+	add(unsampled, "the records of %d topic(s), which were deleted at once, or exceed the time or --max-bytes; "+
+		"those of a topic with a similar rate are assumed, or else records of %d bytes", assumedBytes)
+	add(r.appeared, "the first records of %d partition(s) that appeared meanwhile; the rates are too low")
 	add(r.unreadable, "%d sampled batch(es), which are damaged, too large or in an old format")
-	add(anonymous, "the number of producers without an id, in %d topic(s); one for every %d batches a second is assumed", requestsPerProducer)
+	add(anonymous, "the number of producers without an id, in %d topic(s); one for every %d batches a second is assumed",
+		requestsPerProducer)
 	add(recompressed, "the producers' codec in %d topic(s) with compression.type; that of the topic is assumed")
 	add(unconfigured, "the settings of %d topic(s), which need DescribeConfigs; the defaults are assumed")
 	add(r.unlisted, "the end of a partition, %d time(s); its rate may be too low")

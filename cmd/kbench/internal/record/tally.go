@@ -29,6 +29,8 @@ type sums struct {
 	headers, headBytes float64
 	batchKeys          float64 // the distinct keys of each batch
 	transactions       float64
+	// companions adds up, for each batch with a producer id, the others that its producer may have sent at the same time.
+	companions float64
 }
 
 func (s *sums) add(other sums, weight float64) {
@@ -37,6 +39,7 @@ func (s *sums) add(other sums, weight float64) {
 	s.keyed, s.keyBytes = s.keyed+weight*other.keyed, s.keyBytes+weight*other.keyBytes
 	s.headers, s.headBytes = s.headers+weight*other.headers, s.headBytes+weight*other.headBytes
 	s.batchKeys, s.transactions = s.batchKeys+weight*other.batchKeys, s.transactions+weight*other.transactions
+	s.companions += weight * other.companions
 }
 
 // tally holds the sampled batches of one class of a topic.

@@ -47,7 +47,8 @@ func (s Shape) percentOf(file Shape) Shape {
 }
 
 func (s Shape) inPercent() string {
-	return fmt.Sprintf("rate %.0f %%, value size %.0f %%, records per batch %.0f %%, compression ratio %.0f %%", s.Rate, s.Size, s.Batch, s.Ratio)
+	return fmt.Sprintf("rate %.0f %%, value size %.0f %%, records per batch %.0f %%, compression ratio %.0f %%",
+		s.Rate, s.Size, s.Batch, s.Ratio)
 }
 
 // Closeness compares the sum of some lines, which were measured for so many seconds, with their file. It returns false if they have
@@ -96,15 +97,22 @@ func addReplayed(sum, other []Replayed) []Replayed {
 	return sum
 }
 
-// WarnOfOtherTraffic names the first line that is far from the file.
+// far reports whether a shape in percent needs a warning.
+func (s Shape) far() bool {
+	return max(math.Abs(s.Rate-100), math.Abs(s.Size-100), math.Abs(s.Batch-100), math.Abs(s.Ratio-100)) > nearPercent
+}
+
+// WarnOfOtherTraffic names the first line that is far from the file, or else the sum if that is.
 func (r *Result) WarnOfOtherTraffic() {
 	for i, l := range r.Replay {
 		p, ok := Closeness(r.Replay[i:i+1], r.MeasuredSeconds)
-		far := max(math.Abs(p.Rate-100), math.Abs(p.Size-100), math.Abs(p.Batch-100), math.Abs(p.Ratio-100)) > nearPercent
-		if ok && far && l.File.Rate/l.File.Batch*r.MeasuredSeconds >= enoughBatches {
+		if ok && p.far() && l.File.Rate/l.File.Batch*r.MeasuredSeconds >= enoughBatches {
 			r.Warn("%s: %s has %s; batches grow while a client waits for the cluster", UnlikeTheFile, l.Name, p.inPercent())
 			return
 		}
+	}
+	if p, ok := Closeness(r.Replay, r.MeasuredSeconds); ok && p.far() {
+		r.Warn("%s: the sum has %s; rare batches need a longer --duration", UnlikeTheFile, p.inPercent())
 	}
 }
 
@@ -113,8 +121,10 @@ func (t *rows) replay(r *Result) {
 		t.add("generated\t%s", text)
 	}
 	for i := 0; i < len(r.Replay) && len(r.Replay) > 1; i++ {
+		text := "no batch in that time"
 		if percent, ok := Closeness(r.Replay[i:i+1], r.MeasuredSeconds); ok {
-			t.add("\t%s: %s", r.Replay[i].Name, percent.inPercent())
+			text = percent.inPercent()
 		}
+		t.add("\t%s: %s", r.Replay[i].Name, text)
 	}
 }
