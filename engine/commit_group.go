@@ -21,7 +21,7 @@ const CommitGroupBytes = 1 << 20
 
 // AppendAsFollower is Log.AppendAsFollower as part of the group.
 func (g *CommitGroup) AppendAsFollower(l *Log, b []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.appendStored(b, following, leaderEpoch, g)
+	return l.AsFollower(leaderEpoch).append(b, g)
 }
 
 // request asks for a round that covers everything written to l so far: with the next Commit, or at
@@ -36,7 +36,7 @@ func (g *CommitGroup) request(l *Log) {
 
 // AppendRestored is like Log.AppendRestored.
 func (g *CommitGroup) AppendRestored(l *Log, b []byte, leaderEpoch int32) error {
-	_, err := l.appendStored(b, leading, leaderEpoch, g)
+	_, err := l.AsLeader(leaderEpoch).append(b, g)
 	return err
 }
 

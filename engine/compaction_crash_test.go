@@ -153,7 +153,7 @@ func (c *compactionCrash) check(mem *vfs.Mem) (state map[string]string, err erro
 		return nil, nil
 	}
 	l.SetConfig(compactedConfig())
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return nil, err
 	}
 	start, end := l.LogStartOffset(), l.LogEndOffset()

@@ -360,7 +360,7 @@ func (w *world) checkLog(m *LogManager, tp TopicPartition, model *modelLog) erro
 		return nil
 	}
 	l.SetConfig(crashLogConfig())
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return err
 	}
 	id, ok := l.TopicID()

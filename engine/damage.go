@@ -237,11 +237,11 @@ func suggestsDamage(err error) bool { return errors.Is(err, ErrCorrupt) || error
 
 // verify is the synchronous form of Verify.
 func (l *Log) verify(offset int64, maxBytes int) {
-	if l.ensureLoaded() != nil || l.Err() != nil || l.dir().Offline() != nil {
+	if l.Load() != nil || l.Err() != nil || l.dir().Offline() != nil {
 		return
 	}
 	truncations := l.truncations()
-	info, err := l.readOnce(readArgs{offset: offset, maxBytes: int64(maxBytes), upTo: math.MaxInt64, minOneBatch: true})
+	info, err := logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: math.MaxInt64, minOneBatch: true}.once()
 	if r := info.Range; r != nil {
 		defer r.Release()
 		checker := l.m.newChecker()

@@ -165,7 +165,7 @@ func inspectLog(mem *vfs.Mem, hurt func() error) (s *logState, err error) {
 		return s, nil
 	}
 	l.SetConfig(testLogConfig())
-	if s.readErr = l.ensureLoaded(); s.readErr != nil {
+	if s.readErr = l.Load(); s.readErr != nil {
 		return s, nil
 	}
 	s.id, s.idKnown = l.TopicID()

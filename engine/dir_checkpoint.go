@@ -68,14 +68,17 @@ func (c *checkpointer) step() error {
 	entries := map[*Log]ondisk.LogOffsets{}
 	for first := true; len(c.logs) > 0 && (!work.inSteps || len(work.files) < disk.BulkSyncs); first = false {
 		l := c.logs[len(c.logs)-1]
-		if !l.tryHoldFiles(first) {
+		if first {
+			l.filesMu.Lock()
+		} else if !l.filesMu.TryLock() {
 			break
 		}
-		defer l.releaseFiles()
-		if c.logs = c.logs[:len(c.logs)-1]; l.dir() != d {
+		defer l.filesMu.Unlock()
+		c.logs = c.logs[:len(c.logs)-1]
+		if l.dir() != d {
 			continue
 		}
-		switch o, err := l.prepareCheckpoint(c.final, &work); {
+		switch o, err := work.add(l, c.final); {
 		case err == nil:
 			entries[l] = o
 		case vfs.IsExhausted(err):
@@ -133,7 +136,7 @@ func (w *checkpointWork) finish(d *logDir) error {
 // rename gives the temporary files their final names and queues their directories for a sync.
 func (w *checkpointWork) rename() error {
 	for _, r := range w.renames {
-		if err := r.log.commitFile(r.path); err != nil && !vfs.IsNotExist(err) {
+		if err := r.commit(); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
 		w.files = append(w.files, disk.SyncTarget{Dir: filepath.Dir(r.path), Optional: true})

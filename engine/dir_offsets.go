@@ -74,7 +74,7 @@ func (d *logDir) changing(logs []*Log, change func(*Log, *ondisk.LogOffsets)) ([
 	}
 }
 
-// replacing is changing for the results of Log.prepareCheckpoint.
+// replacing is changing for the results of checkpointWork.add.
 func (d *logDir) replacing(entries map[*Log]ondisk.LogOffsets) ([]TopicPartition, ondisk.Change) {
 	return d.changing(slices.Collect(maps.Keys(entries)), func(l *Log, o *ondisk.LogOffsets) {
 		e := entries[l]

@@ -142,10 +142,10 @@ type recoveredLog struct {
 func (d *logDir) checkpointRecovered(logs []recoveredLog) error {
 	entries := make(map[*Log]ondisk.LogOffsets, len(logs))
 	for _, r := range logs {
-		if !r.log.tryHoldFiles(false) {
+		if !r.log.filesMu.TryLock() {
 			continue
 		}
-		defer r.log.releaseFiles() // block loading until the log's entries are written
+		defer r.log.filesMu.Unlock() // block loading until the log's entries are written
 		if r.log.loadCount == r.loadCount && r.log.Err() == nil {
 			entries[r.log] = r.file
 		}

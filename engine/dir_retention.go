@@ -40,7 +40,7 @@ func (d *logDir) retain() (more bool, _ error) {
 		if d.Offline() != nil || !l.loadForBackground(&loads) {
 			continue
 		}
-		if err := l.applyRetention(); err != nil && !errors.Is(err, ErrLogClosed) {
+		if err := (retention{l}).apply(); err != nil && !errors.Is(err, ErrLogClosed) {
 			errs = append(errs, err)
 		}
 	}

@@ -27,7 +27,7 @@ func (d *logDir) syncRelaxed(all bool, logs ...*Log) error {
 	var ends []func(synced bool)
 	var work checkpointWork
 	for _, l := range logs {
-		if targets, end := l.beginSync(d, all); targets != nil {
+		if targets, end := d.beginSync(l, all); targets != nil {
 			work.files, ends = append(work.files, targets...), append(ends, end)
 		}
 	}
@@ -43,6 +43,29 @@ func (d *logDir) syncRelaxed(all bool, logs ...*Log) error {
 		return d.Fail(fmt.Errorf("sync of segments: %w", err))
 	}
 	return nil
+}
+
+// beginSync is commit.State.BeginSync for the sealed segments, and with all for the active one too. It returns no targets if there
+// is nothing to sync in d. Otherwise the caller syncs them and calls end. The log may move meanwhile.
+func (d *logDir) beginSync(l *Log, all bool) (targets []disk.SyncTarget, end func(synced bool)) {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if l.usableLocked() != nil || l.dir() != d { // a move has synced it
+		return nil, nil
+	}
+	segments, upTo, aborts := l.segments, l.logEnd.Load(), l.cleanAborts.Load()
+	if !all {
+		segments, upTo = segments[:len(segments)-1], l.activeLocked().Base
+	}
+	s := l.commits.BeginSync(l.path, segments, upTo)
+	if s == nil {
+		return nil, nil
+	}
+	return s.Targets, func(synced bool) {
+		l.appendMu.Lock()
+		defer l.appendMu.Unlock()
+		s.End(synced && l.cleanAborts.Load() == aborts && l.dir() == d)
+	}
 }
 
 // crowdedDelay is the time between two attempts to free the descriptors of unsynced segments.

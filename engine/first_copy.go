@@ -115,7 +115,7 @@ func (w Writer) EndFirstCopy() error {
 // setFirstCopy changes the mark, first on disk by calling write, then in memory.
 func (w Writer) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) error) error {
 	l := w.log
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return err
 	}
 	return w.locked(func() error {

@@ -13,7 +13,6 @@ import (
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
-	"kserver/protocol/recordbatch"
 )
 
 // TopicPartition names one partition of one topic, and so one Log. It is defined with the file formats
@@ -37,8 +36,7 @@ type Log struct {
 	// logStart <= lastStable <= highWatermark <= logEnd, set by publishOffsets alone.
 	logStart, lastStable, highWatermark, logEnd atomic.Int64
 	durable                                     atomic.Int64
-	// tier is nil until the log has a remote part, an upload, a pin or a source, to save memory.
-	tier atomic.Pointer[tierState]
+	tier                                        lazyTier
 	// leaderNote is nil until this run sets or removes the note.
 	leaderNote atomic.Pointer[LeaderNote]
 	// cachedDiskSize caches the size on disk of an unloaded log, plus 1; 0 means not computed yet. The files
@@ -72,24 +70,22 @@ type Log struct {
 	producers         *producer.State
 	pendingFences     atomic.Int32 // the deferred waits of setFence for appendMu; needs no lock
 	access            accessState
-	changed           bool    // modified since load: a clean shutdown has files to write
-	txnChecksumsStale bool    // the transaction index checksums must be rewritten
-	unsnapshotted     int64   // bytes appended since the newest producer snapshot
-	snapshots         []int64 // offsets of the producer snapshots on disk, sorted
-	contiguousFrom    int64   // a gap after a segment with at least this base offset is a loss; see markContiguous
-	checkpointEnd     int64   // log end at the last checkpoint
+	changed           bool // modified since load: a clean shutdown has files to write
+	txnChecksumsStale bool // the transaction index checksums must be rewritten
+	snapshots         snapshots
+	contiguousFrom    int64 // a gap after a segment with at least this base offset is a loss; see markContiguous
+	checkpointEnd     int64 // log end at the last checkpoint
 
 	epochs leaderEpochs
 
 	// viewMu guards what readers need besides the offsets.
-	viewMu    sync.Mutex
-	segments  []*segment.Segment // sorted by base offset, never empty once loaded; a delete replaces the slice
-	recent    recentBatches
-	openTxn   int64               // first offset of the oldest open transaction, MaxInt64 none
-	endedTxns []producer.EndedTxn // transactions whose marker is not yet below the high watermark
-	listener  DurableListener
-	failure   error
-	waiters   []durableWaiter
+	viewMu   sync.Mutex
+	segments []*segment.Segment // sorted by base offset, never empty once loaded; a delete replaces the slice
+	recent   recentBatches
+	unstable unstableTxns
+	listener DurableListener
+	failure  error
+	waiters  []durableWaiter
 	// staleWatermark means that the log was loaded with records above its high watermark, which has not risen since.
 	staleWatermark bool
 
@@ -104,63 +100,6 @@ type Log struct {
 type durableWaiter struct {
 	end  int64
 	done chan error
-}
-
-// recentBatchCount is how many of the newest batches have their position cached, so that tail reads
-// need no disk access to find them.
-const recentBatchCount = 32
-
-// recentBatch is where one of the newest batches begins.
-type recentBatch struct {
-	base     int64
-	position int32 // byte position in the segment, as in an offset index
-	delta    int32 // last offset minus base; bitwise complement if the batch is empty
-}
-
-func newRecentBatch(b recordbatch.Batch, position int64) recentBatch {
-	r := recentBatch{b.BaseOffset(), int32(position), b.LastOffsetDelta()}
-	if ondisk.WithoutRecords(b) {
-		r.delta = ^r.delta
-	}
-	return r
-}
-
-// empty reports whether the batch has no records for consumers.
-func (b recentBatch) empty() bool { return b.delta < 0 }
-
-func (b recentBatch) last() int64 { return b.base + int64(max(b.delta, ^b.delta)) }
-
-// recentBatches is a ring buffer of the newest batches, contiguous up to the log end. Each position
-// refers to the segment that holds the batch's offsets; that segment has not been replaced.
-type recentBatches struct {
-	ring []recentBatch
-	next int
-}
-
-func (r *recentBatches) add(b recentBatch) {
-	if len(r.ring) < recentBatchCount {
-		r.ring = append(r.ring, b)
-		return
-	}
-	r.ring[r.next] = b
-	r.next = (r.next + 1) % recentBatchCount
-}
-
-func (r *recentBatches) clear() { r.ring, r.next = r.ring[:0], 0 }
-
-// at returns the i-th newest batch.
-func (r *recentBatches) at(i int) recentBatch {
-	return r.ring[(r.next+len(r.ring)-1-i)%len(r.ring)]
-}
-
-// containing returns the batch that contains offset and its index i, counted from the newest.
-func (r *recentBatches) containing(offset int64) (b recentBatch, i int, ok bool) {
-	for i = range r.ring {
-		if b = r.at(i); b.base <= offset {
-			return b, i, b.last() >= offset
-		}
-	}
-	return b, i, false
 }
 
 // TopicPartition names the log.
@@ -232,7 +171,7 @@ func (l *Log) SetConfig(cfg LogConfig) {
 func (l *Log) swapConfig(cfg *LogConfig) {
 	unread := cfg.Tiered && l.cfg.Load().untiered() && !l.isLoaded()
 	if unread {
-		l.ensureTier().foundUntiered.Store(true)
+		l.tier.ensure().foundUntiered.Store(true)
 	}
 	old := l.cfg.Swap(cfg)
 	if old.Compact && !cfg.Compact {
@@ -291,7 +230,7 @@ func (l *Log) UpdateHighWatermark(hw int64) int64 {
 // without a lock, so the order of the stores depends on whether the log grows or shrinks, to keep the
 // offsets ordered in between.
 func (l *Log) publishOffsets(start, highWatermark, end int64) {
-	stable := max(start, min(highWatermark, l.firstUnstable(highWatermark)))
+	stable := max(start, min(highWatermark, l.unstable.first(highWatermark)))
 	if start < 0 || start > stable || stable > highWatermark || highWatermark > end {
 		panic(fmt.Sprintf("engine: %s: offsets out of order: start %d, stable %d, high watermark %d, end %d",
 			l.tp, start, stable, highWatermark, end))
@@ -335,7 +274,7 @@ func (l *Log) currentListener() DurableListener {
 // WaitDurable blocks until everything below end is durable. Errors: ErrStorage, ErrLogClosed, or the
 // context's error.
 func (l *Log) WaitDurable(ctx context.Context, end int64) error {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return err
 	}
 	l.viewMu.Lock()
@@ -494,31 +433,6 @@ func (l *Log) segmentList() []*segment.Segment {
 
 // activeLocked is the segment appends go to. appendMu or viewMu is held.
 func (l *Log) activeLocked() *segment.Segment { return l.segments[len(l.segments)-1] }
-
-// noteTransactions copies the open and newly ended transactions from the producer state. appendMu and
-// viewMu are held; the caller then calls publishOffsets.
-func (l *Log) noteTransactions() {
-	l.endedTxns = append(l.endedTxns, l.producers.TakeEnded()...)
-	l.openTxn = l.producers.FirstOpenOffset()
-}
-
-// firstUnstable is the first offset of the oldest transaction that is open, or whose marker is not below the
-// high watermark; MaxInt64 when there is none. viewMu is held.
-func (l *Log) firstUnstable(highWatermark int64) int64 {
-	first := l.openTxn
-	if len(l.endedTxns) == 0 {
-		return first
-	}
-	kept := l.endedTxns[:0]
-	for _, t := range l.endedTxns {
-		if t.Marker >= highWatermark {
-			kept = append(kept, t)
-			first = min(first, t.First)
-		}
-	}
-	l.endedTxns = kept
-	return first
-}
 
 // usableLocked returns why the log cannot be modified, or nil. appendMu is held.
 func (l *Log) usableLocked() error {

@@ -79,7 +79,8 @@ type AppendInfo struct {
 func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 	var header [recordbatch.HeaderSize]byte
 	copy(header[:], b)
-	info, err := l.appendAsLeader(b, &o)
+	a := leaderAppend{AppendOptions: o, log: l, info: AppendInfo{LogAppendTime: -1}, relaxedEnd: -1}
+	info, err := a.run(b)
 	if err != nil && !errors.Is(err, ErrStorage) {
 		copy(b, header[:]) // a second validation would reject the log append time of the first
 	}
@@ -89,6 +90,7 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 // leaderAppend carries one call of AppendAsLeader through its steps: validate, tryAppend, and appendBlocking if that would block.
 type leaderAppend struct {
 	AppendOptions
+	log     *Log
 	cfg     *LogConfig
 	batches checkedBatches
 	valid   Validation // only of a client batch
@@ -97,13 +99,14 @@ type leaderAppend struct {
 	relaxedEnd int64
 }
 
-func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
+func (a *leaderAppend) run(b []byte) (AppendInfo, error) {
+	l := a.log
 	d, open := l.dir(), l.isLoaded() && l.dirState() != dirPending
 	switch {
-	case o.NoWait && !open:
-		return AppendInfo{}, l.wouldBlock(blockedByFile)
-	case o.NoWait && o.Origin == OriginClient && !l.writesBriefly(o): // even a brief holder of appendMu may hang there
-		return AppendInfo{}, l.wouldBlock(blockedByIsolation)
+	case a.NoWait && !open:
+		return AppendInfo{}, a.wouldBlock(blockedByFile)
+	case a.NoWait && a.Origin == OriginClient && !a.writesBriefly(): // even a brief holder of appendMu may hang there
+		return AppendInfo{}, a.wouldBlock(blockedByIsolation)
 	}
 	d.Appends.Begin()
 	defer d.Appends.End()
@@ -113,16 +116,16 @@ func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
 		}
 	}
 
-	a := leaderAppend{AppendOptions: *o, cfg: l.cfg.Load(), info: AppendInfo{LogAppendTime: -1}, relaxedEnd: -1}
-	if err := l.validate(&a, b); err != nil {
+	a.cfg = l.cfg.Load()
+	if err := a.validate(b); err != nil {
 		return AppendInfo{}, err
 	}
-	reason, err := l.tryAppend(&a)
+	reason, err := a.tryAppend()
 	switch {
-	case reason != notBlocked && o.NoWait:
-		err = l.wouldBlock(reason)
+	case reason != notBlocked && a.NoWait:
+		err = a.wouldBlock(reason)
 	case reason != notBlocked:
-		err = l.dir().InTurn(func() error { return l.appendBlocking(&a) })
+		err = l.dir().InTurn(a.appendBlocking)
 	}
 	if err != nil {
 		return AppendInfo{}, err
@@ -131,13 +134,13 @@ func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
 	if a.relaxedEnd >= 0 {
 		l.advanceDurable(a.relaxedEnd)
 	}
-	a.info.LeaderEpoch, a.info.Decompressed = o.LeaderEpoch, a.valid.decompressed
+	a.info.LeaderEpoch, a.info.Decompressed = a.LeaderEpoch, a.valid.decompressed
 	return a.info, nil
 }
 
 // prepareForAppends loads the log and creates its directory, if that has not been done.
 func (l *Log) prepareForAppends() error {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return err
 	}
 	return l.createDir()
@@ -145,7 +148,8 @@ func (l *Log) prepareForAppends() error {
 
 // tryAppend appends as a brief holder of appendMu, or returns why that would block. A caller that may block tries this too, so
 // that the event loops can go on appending beside it.
-func (l *Log) tryAppend(a *leaderAppend) (blockReason, error) {
+func (a *leaderAppend) tryAppend() (blockReason, error) {
+	l := a.log
 	switch d := l.dir(); {
 	case d.Isolated() && !a.NoWait:
 		return blockedByIsolation, nil
@@ -162,7 +166,7 @@ func (l *Log) tryAppend(a *leaderAppend) (blockReason, error) {
 	}
 	defer l.appendMu.Unlock()
 	// The checks come first, so that a coordinator learns of an error before it queues its batch for a worker.
-	if err := l.assignOffsets(a); err != nil || a.info.Duplicate {
+	if err := a.assignOffsets(); err != nil || a.info.Duplicate {
 		return notBlocked, err
 	}
 	s := l.activeLocked()
@@ -171,32 +175,34 @@ func (l *Log) tryAppend(a *leaderAppend) (blockReason, error) {
 		return blockedByFile, nil
 	}
 	defer s.Release()
-	if reason := l.whyBlocked(a, f); reason != notBlocked {
+	if reason := a.whyBlocked(f); reason != notBlocked {
 		return reason, nil
 	}
-	return notBlocked, l.writeAsLeader(a)
+	return notBlocked, a.write()
 }
 
 // appendBlocking appends as a holder of appendMu that may wait for the disk.
-func (l *Log) appendBlocking(a *leaderAppend) error {
+func (a *leaderAppend) appendBlocking() error {
+	l := a.log
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if err := l.assignOffsets(a); err != nil || a.info.Duplicate {
+	if err := a.assignOffsets(); err != nil || a.info.Duplicate {
 		return err
 	}
 	if !l.dir().HasRoom(len(a.batches), l.classOf(a.batches, leading)) {
 		return l.dir().RejectAppend(l.tp, nil)
 	}
-	return l.writeAsLeader(a)
+	return a.write()
 }
 
 // assignOffsets checks the append against the state of the log. It then gives the batches their offsets and leader epoch, or
 // finds the offsets of a duplicate. appendMu is held.
-func (l *Log) assignOffsets(a *leaderAppend) error {
+func (a *leaderAppend) assignOffsets() error {
+	l := a.log
 	if err := l.usableLocked(); err != nil {
 		return err
 	}
-	if err := l.admit(leading, a.LeaderEpoch); err != nil {
+	if err := l.AsLeader(a.LeaderEpoch).checkFence(); err != nil {
 		return err
 	}
 	next := l.logEnd.Load()
@@ -204,7 +210,7 @@ func (l *Log) assignOffsets(a *leaderAppend) error {
 		return fmt.Errorf("%w: %s: the log end offset is %d, not %d", ErrUnexpectedOffset, l.tp, next, *a.AtOffset)
 	}
 	a.info.LogStartOffset = l.logStart.Load()
-	switch dup, found, err := l.checkProducers(a.batches, &a.AppendOptions); {
+	switch dup, found, err := a.checkProducers(); {
 	case found:
 		a.info.FirstOffset, a.info.LastOffset = dup.FirstOffset(), dup.LastOffset
 		a.info.LogAppendTime, a.info.Duplicate = dup.Timestamp, true
@@ -224,33 +230,34 @@ func (l *Log) assignOffsets(a *leaderAppend) error {
 	return nil
 }
 
-// writeAsLeader writes the batches, whose offsets are assigned. appendMu is held.
-func (l *Log) writeAsLeader(a *leaderAppend) error {
-	if err := l.write(a.batches, a.cfg); err != nil {
+// write writes the batches, whose offsets are assigned. appendMu is held.
+func (a *leaderAppend) write() error {
+	if err := a.log.write(a.batches, a.cfg); err != nil {
 		return err
 	}
-	a.relaxedEnd = l.afterWrite(a.cfg, a.info.LastOffset+1, a.Group)
+	a.relaxedEnd = a.log.afterWrite(a.cfg, a.info.LastOffset+1, a.Group)
 	return nil
 }
 
 // checkProducers checks the producer epochs, sequences and transaction state of the batches. If a
 // client batch is a duplicate, it returns the original's offsets.
-func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producer.Batch, found bool, err error) {
-	producers := l.withoutForeign(l.producers)
-	for _, batch := range b.all() {
+func (a *leaderAppend) checkProducers() (dup producer.Batch, found bool, err error) {
+	l := a.log
+	producers := l.tier.withoutForeign(l.producers)
+	for _, batch := range a.batches.all() {
 		switch {
 		case !batch.HasProducerID():
 		case batch.IsControl():
 			if err = producers.CheckMarker(batch); err == nil {
-				err = producers.CheckMarkerEpoch(batch, o.MarkerVersion)
+				err = producers.CheckMarkerEpoch(batch, a.MarkerVersion)
 			}
-		case o.Origin == OriginClient:
-			producers.ForgetNow(l.foreignEnd())
+		case a.Origin == OriginClient:
+			producers.ForgetNow(l.tier.foreignEnd())
 			if dup, found = producers.Duplicate(batch); found {
 				return dup, true, nil
 			}
-			if err = producers.Check(batch, o.ProduceVersion); err == nil && o.CheckTxn {
-				err = producers.CheckBegin(batch, o.TxnGuard)
+			if err = producers.Check(batch, a.ProduceVersion); err == nil && a.CheckTxn {
+				err = producers.CheckBegin(batch, a.TxnGuard)
 			}
 		default:
 			err = producers.CheckEpoch(batch)

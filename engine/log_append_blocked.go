@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"kserver/engine/internal/disk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -28,11 +29,12 @@ var blockReasonNames = [blockReasons]string{
 
 // whyBlocked returns notBlocked if the append only writes to open files whose last pages are cached. f is the file of the
 // active segment. appendMu is held.
-func (l *Log) whyBlocked(a *leaderAppend, f vfs.File) blockReason {
+func (a *leaderAppend) whyBlocked(f vfs.File) blockReason {
+	l := a.log
 	b, sum := a.batches, a.batches.summary()
 	firstBytes, _ := recordbatch.PeekSize(b) // b is checked
 	switch {
-	case !l.writesBriefly(&a.AppendOptions):
+	case !a.writesBriefly():
 		return blockedByIsolation
 	case firstBytes < len(b) || isAbortMarker(recordbatch.Batch(b)):
 		return blockedByIndex
@@ -48,6 +50,12 @@ func (l *Log) whyBlocked(a *leaderAppend, f vfs.File) blockReason {
 	return notBlocked
 }
 
+// writesBriefly reports whether an append may write as a brief holder of appendMu. Coordinators wait for such holders on the event
+// loops, so none may hang in their logs.
+func (a *leaderAppend) writesBriefly() bool {
+	return !a.log.Isolated() || (a.MayHang && a.log.spaceClass() == disk.ForRecords)
+}
+
 func isAbortMarker(b recordbatch.Batch) bool {
 	if !b.IsControl() {
 		return false
@@ -60,7 +68,7 @@ func isAbortMarker(b recordbatch.Batch) bool {
 func (l *Log) NoteUnloadedAppend() { l.m.blockedAppends[blockedByFile].Add(1) }
 
 // wouldBlock counts an append with NoWait that is refused, and returns its error.
-func (l *Log) wouldBlock(reason blockReason) error {
-	l.m.blockedAppends[reason].Add(1)
+func (a *leaderAppend) wouldBlock(reason blockReason) error {
+	a.log.m.blockedAppends[reason].Add(1)
 	return ErrWouldBlock
 }

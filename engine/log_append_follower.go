@@ -14,17 +14,18 @@ import (
 // Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On
 // error, no part of b is in the log, unless b reaches 2^31 offsets past the log end: then its first batches may be.
 func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.appendStored(b, following, leaderEpoch, nil)
+	return l.AsFollower(leaderEpoch).append(b, nil)
 }
 
 // AppendRestored is AppendAsFollower for a leader that copies its records from a backup or from another cluster.
 func (l *Log) AppendRestored(b []byte, leaderEpoch int32) error {
-	_, err := l.appendStored(b, leading, leaderEpoch, nil)
+	_, err := l.AsLeader(leaderEpoch).append(b, nil)
 	return err
 }
 
-// appendStored implements AppendAsFollower for a log in the given role. g may be nil.
-func (l *Log) appendStored(b []byte, role fenceRole, leaderEpoch int32, g *CommitGroup) (AppendInfo, error) {
+// append implements AppendAsFollower and AppendRestored. g may be nil.
+func (w Writer) append(b []byte, g *CommitGroup) (AppendInfo, error) {
+	l := w.log
 	appends := &l.dir().Appends
 	appends.Begin()
 	defer appends.End()
@@ -38,11 +39,11 @@ func (l *Log) appendStored(b []byte, role fenceRole, leaderEpoch int32, g *Commi
 	if len(batches) == 0 {
 		end := l.logEnd.Load()
 		return AppendInfo{
-			FirstOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch,
+			FirstOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: w.epoch,
 		}, nil
 	}
 	appendPart := func(part checkedBatches) (AppendInfo, error) {
-		info, relaxedEnd, err := l.appendFollowerLocked(part, role, leaderEpoch, l.cfg.Load(), g)
+		info, relaxedEnd, err := w.appendPart(part, l.cfg.Load(), g)
 		if err == nil && relaxedEnd >= 0 {
 			l.advanceDurable(relaxedEnd)
 		}
@@ -63,30 +64,29 @@ func (l *Log) appendStored(b []byte, role fenceRole, leaderEpoch int32, g *Commi
 	return info, err
 }
 
-func (l *Log) appendFollowerLocked(
-	b checkedBatches, role fenceRole, leaderEpoch int32, cfg *LogConfig, g *CommitGroup,
-) (info AppendInfo, relaxedEnd int64, err error) {
+func (w Writer) appendPart(b checkedBatches, cfg *LogConfig, g *CommitGroup) (info AppendInfo, relaxedEnd int64, err error) {
+	l := w.log
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.usableLocked(); err != nil {
 		return info, -1, err
 	}
-	if err := l.admit(role, leaderEpoch); err != nil {
+	if err := w.checkFence(); err != nil {
 		return info, -1, err
 	}
-	if !l.dir().HasRoom(len(b), l.classOf(b, role)) {
+	if !l.dir().HasRoom(len(b), l.classOf(b, w.role)) {
 		return info, -1, l.dir().RejectAppend(l.tp, nil)
 	}
 	next := l.logEnd.Load()
-	info = AppendInfo{FirstOffset: -1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch}
+	info = AppendInfo{FirstOffset: -1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: w.epoch}
 	for _, batch := range b.all() {
 		if batch.BaseOffset() < next {
 			return info, -1, fmt.Errorf("%w: %s: batch starts at offset %d, but the log end offset is %d",
 				ErrUnexpectedOffset, l.tp, batch.BaseOffset(), next)
 		}
-		if batch.PartitionLeaderEpoch() > leaderEpoch {
+		if batch.PartitionLeaderEpoch() > w.epoch {
 			return info, -1, fmt.Errorf("%w: %s: batch has leader epoch %d, which is newer than the leader's epoch %d",
-				ErrFencedEpoch, l.tp, batch.PartitionLeaderEpoch(), leaderEpoch)
+				ErrFencedEpoch, l.tp, batch.PartitionLeaderEpoch(), w.epoch)
 		}
 		if info.FirstOffset < 0 {
 			info.FirstOffset = batch.BaseOffset()

@@ -25,33 +25,22 @@ func holdFiles(logs ...*Log) (release func()) {
 	}
 }
 
-// tryHoldFiles takes filesMu if it is free, or if the caller may wait. releaseFiles releases it.
-func (l *Log) tryHoldFiles(wait bool) bool {
-	if wait {
-		l.filesMu.Lock()
-	}
-	return wait || l.filesMu.TryLock()
-}
-
-func (l *Log) releaseFiles() { l.filesMu.Unlock() }
-
-// prepareCheckpoint returns the log's checkpoint entries and adds to work the files that must be
+// add returns the log's checkpoint entries and adds the files that must be
 // durable first. With final set it also writes what a clean startup reads instead of scanning the log:
 // the active segment's indexes and the producer snapshot.
-func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c ondisk.LogOffsets, err error) {
+func (w *checkpointWork) add(l *Log, final bool) (c ondisk.LogOffsets, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if final && l.access != accessDeleted && l.dirState() != dirPending {
-		if err := l.writeForCleanStart(work); err != nil {
+		if err := w.writeForCleanStart(l); err != nil {
 			return c, err
 		}
 	}
-	return l.prepareCheckpointLocked(work)
+	return w.addLocked(l)
 }
 
-// prepareCheckpointLocked is prepareCheckpoint without the work of a final checkpoint. appendMu is
-// held.
-func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets, err error) {
+// addLocked is add without the work of a final checkpoint. appendMu is held.
+func (w *checkpointWork) addLocked(l *Log) (c ondisk.LogOffsets, err error) {
 	l.viewMu.Lock()
 	c = ondisk.LogOffsets{RecoveryPoint: l.commits.RecoveryPoint(), LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load()}
 	l.viewMu.Unlock()
@@ -66,7 +55,7 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets
 	if l.access == accessDeleted || l.dirState() == dirPending {
 		return c, nil
 	}
-	if l.snapshotDue() {
+	if l.snapshots.due(l.producers) {
 		if err := l.snapshot(); err != nil {
 			return c, err
 		}
@@ -77,35 +66,35 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets
 			return c, err
 		}
 		for _, path := range paths {
-			work.files = append(work.files, disk.SyncTarget{Path: path, Optional: true})
+			w.files = append(w.files, disk.SyncTarget{Path: path, Optional: true})
 		}
 		unsynced, err := s.Txns.ToSync()
 		if err != nil {
 			return c, err
 		}
 		if unsynced {
-			l.txnChecksumsStale, work.redo = true, append(work.redo, s.Txns.SyncFailed)
-			work.files = append(work.files, disk.SyncTarget{Path: s.Txns.Path(), Optional: true}, disk.SyncTarget{Dir: l.path, Optional: true})
+			l.txnChecksumsStale, w.redo = true, append(w.redo, s.Txns.SyncFailed)
+			w.files = append(w.files, disk.SyncTarget{Path: s.Txns.Path(), Optional: true}, disk.SyncTarget{Dir: l.path, Optional: true})
 		}
 	}
 	if l.txnChecksumsStale {
-		if err := l.writeTxnChecksums(work); err != nil {
+		if err := w.writeTxnChecksums(l); err != nil {
 			return c, err
 		}
 		l.txnChecksumsStale = false
 	}
-	return c, l.writeEpochs(work)
+	return c, w.writeEpochs(l)
 }
 
 // writeEpochs writes the leader epochs under a temporary name, if they have changed. appendMu is held.
-func (l *Log) writeEpochs(work *checkpointWork) error {
+func (w *checkpointWork) writeEpochs(l *Log) error {
 	if b := l.epochs.take(); b != nil {
 		path := filepath.Join(l.path, ondisk.LeaderEpochFile)
 		if err := vfs.WriteFile(l.m.fs, path+ondisk.TmpSuffix, b); err != nil {
 			l.epochs.failed()
 			return err
 		}
-		work.replace(l, path, l.epochs.failed)
+		w.replace(l, path, l.epochs.failed)
 	}
 	return nil
 }
@@ -119,7 +108,7 @@ func (l *Log) saveEpochs() error {
 	l.appendMu.Lock()
 	err := l.usableLocked()
 	if err == nil {
-		err = l.cleanedWriteError(l.writeEpochs(&work))
+		err = l.cleanedWriteError(work.writeEpochs(l))
 	}
 	l.appendMu.Unlock()
 	if err != nil {
@@ -143,7 +132,7 @@ func (l *Log) trim() {
 const maxUnsnapshotted = 4 << 10
 
 // writeForCleanStart writes the files a clean start relies on. appendMu is held.
-func (l *Log) writeForCleanStart(work *checkpointWork) error {
+func (w *checkpointWork) writeForCleanStart(l *Log) error {
 	if active := l.activeLocked(); l.changed && active.Size() > 0 {
 		if err := active.Seal(); err != nil {
 			return err
@@ -151,27 +140,30 @@ func (l *Log) writeForCleanStart(work *checkpointWork) error {
 	}
 	// Without a snapshot, the next load reads all batch headers, also to find that there is no producer.
 	p := l.producers
-	if needed := p.Len() > 0 && l.changed; p.SnapshotAt != p.End && (needed || l.Size() > maxUnsnapshotted && !l.DiskFull()) {
+	needed := p.Len() > 0 && l.changed
+	worthwhile := l.Size() > maxUnsnapshotted && !l.dir().Full()
+	if p.SnapshotAt != p.End && (needed || worthwhile) {
 		if err := l.snapshot(); err == nil {
-			l.changed, work.files = true, append(work.files, disk.SyncTarget{Path: l.snapshotPath(p.End)})
+			l.changed, w.files = true, append(w.files, disk.SyncTarget{Path: snapshotPath(l.path, p.End)})
 		} else if needed || !vfs.IsExhausted(err) {
 			return err
 		}
 	}
-	l.unsnapshotted = 0
+	l.snapshots.appended = 0
 	if l.changed {
-		work.files = append(work.files, disk.SyncTarget{Dir: l.path})
+		w.files = append(w.files, disk.SyncTarget{Dir: l.path})
 	}
 	return nil
 }
 
-// commitFile gives a file that was written with ondisk.TmpSuffix its name, unless the log was deleted: the path may then belong
+// commit gives the file its name, unless the log was deleted: the path may then belong
 // to a new log.
-func (l *Log) commitFile(path string) error {
+func (r pendingRename) commit() error {
+	l := r.log
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if l.access == accessDeleted {
 		return nil
 	}
-	return l.m.fs.Rename(path+ondisk.TmpSuffix, path)
+	return l.m.fs.Rename(r.path+ondisk.TmpSuffix, r.path)
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"kserver/engine/internal/commit"
-	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
 )
 
@@ -48,29 +47,6 @@ func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
 		states[i] = &l.commits
 	}
 	return d.committer.Suspend(states)
-}
-
-// beginSync is commit.State.BeginSync for the sealed segments, and with all for the active one too. It returns no targets if there
-// is nothing to sync in d. Otherwise the caller syncs them and calls end. The log may move meanwhile.
-func (l *Log) beginSync(d *logDir, all bool) (targets []disk.SyncTarget, end func(synced bool)) {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if l.usableLocked() != nil || l.dir() != d { // a move has synced it
-		return nil, nil
-	}
-	segments, upTo, aborts := l.segments, l.logEnd.Load(), l.cleanAborts.Load()
-	if !all {
-		segments, upTo = segments[:len(segments)-1], l.activeLocked().Base
-	}
-	s := l.commits.BeginSync(l.path, segments, upTo)
-	if s == nil {
-		return nil, nil
-	}
-	return s.Targets, func(synced bool) {
-		l.appendMu.Lock()
-		defer l.appendMu.Unlock()
-		s.End(synced && l.cleanAborts.Load() == aborts && l.dir() == d)
-	}
 }
 
 // syncAll makes all records of a loaded log durable, regardless of flush.messages.

@@ -72,22 +72,6 @@ func (l *Log) AwaitChanges() {
 	defer l.appendMu.Unlock()
 }
 
-// admit rejects a change whose role or epoch is not the current one. The answer holds while appendMu is held.
-func (l *Log) admit(role fenceRole, epoch int32) error {
-	now, current := l.fence.get()
-	if now == unfenced && role != unfenced {
-		if latest := l.epochs.latest(); epoch < latest {
-			return fmt.Errorf("%w: %s: change in leader epoch %d after records of epoch %d", ErrFencedEpoch, l.tp, epoch, latest)
-		}
-		return nil
-	}
-	if now != role || current != epoch {
-		return fmt.Errorf("%w: %s: change as %s in leader epoch %d, but the log is %s in epoch %d",
-			ErrFencedEpoch, l.tp, role, epoch, now, current)
-	}
-	return nil
-}
-
 // A Writer changes a log in one role and leader epoch. A replicated log can be truncated, restarted or
 // marked in no other way. Each method passes the log's fence under the log's lock, and fails with
 // ErrFencedEpoch once the log has another role or epoch.
@@ -111,7 +95,24 @@ func (w Writer) Err() error {
 	if w.role == following && planted.Is(planted.LateFollower) {
 		return nil
 	}
-	return w.log.admit(w.role, w.epoch)
+	return w.checkFence()
+}
+
+// checkFence rejects a change whose role or epoch is not the current one. The answer holds while appendMu is held.
+func (w Writer) checkFence() error {
+	l := w.log
+	now, current := l.fence.get()
+	if now == unfenced && w.role != unfenced {
+		if latest := l.epochs.latest(); w.epoch < latest {
+			return fmt.Errorf("%w: %s: change in leader epoch %d after records of epoch %d", ErrFencedEpoch, l.tp, w.epoch, latest)
+		}
+		return nil
+	}
+	if now != w.role || current != w.epoch {
+		return fmt.Errorf("%w: %s: change as %s in leader epoch %d, but the log is %s in epoch %d",
+			ErrFencedEpoch, l.tp, w.role, w.epoch, now, current)
+	}
+	return nil
 }
 
 // locked calls change with appendMu held, if the log is usable and its fence admits w.

@@ -46,7 +46,7 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 func (l *Log) quiesce() (resume func(), err error) {
 	l.fence.value.Store(rejectAll)
 	l.AwaitChanges()
-	if err := l.ensureLoaded(); err != nil && !errors.Is(l.Err(), ErrCorrupt) {
+	if err := l.Load(); err != nil && !errors.Is(l.Err(), ErrCorrupt) {
 		return nil, err
 	}
 	resumeJournal := func() {}

@@ -28,20 +28,17 @@ const noOffset = math.MaxInt64
 //
 // Errors: ErrLogClosed; ErrStorage, together with ErrCorrupt for a damaged log, or with ErrDiskFull or a
 // shortage (vfs.IsShortage), after which the next use retries the load.
-func (l *Log) Load() error { return l.ensureLoaded() }
-
-// Loaded reports whether loading has completed or failed permanently, so that no method waits for it.
-func (l *Log) Loaded() bool { return l.isLoaded() || l.Err() != nil }
-
-// ensureLoaded makes the log usable, reading its directory when it is first needed.
-func (l *Log) ensureLoaded() error {
+func (l *Log) Load() error {
 	if l.isLoaded() {
 		return nil
 	}
 	return l.load()
 }
 
-// awaitLoaded is ensureLoaded for a method without an error result. It outlasts a shortage of descriptors, so
+// Loaded reports whether loading has completed or failed permanently, so that no method waits for it.
+func (l *Log) Loaded() bool { return l.isLoaded() || l.Err() != nil }
+
+// awaitLoaded is Load for a method without an error result. It outlasts a shortage of descriptors, so
 // that its caller does not take the log for empty.
 func (l *Log) awaitLoaded() error {
 	if l.isLoaded() {
@@ -83,7 +80,7 @@ func (l *Log) load() error {
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if err := l.readFiles(); err != nil {
+	if err := (loader{l}).readFiles(); err != nil {
 		return err
 	}
 	l.setLoadState(loaded)
@@ -91,9 +88,12 @@ func (l *Log) load() error {
 	return nil
 }
 
-// readFiles reads the log's files as load does, but does not make the log usable. filesMu and appendMu
-// are held.
-func (l *Log) readFiles() error {
+// loader is a log while its files are read. filesMu and appendMu are held, and no reader can see the log yet, so its methods change
+// what those of a loaded log must not.
+type loader struct{ *Log }
+
+// readFiles reads the log's files as load does, but does not make the log usable.
+func (l loader) readFiles() error {
 	if err := cmp.Or(l.Err(), l.usableLocked(), l.checkNameFree()); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (l *Log) readFiles() error {
 	l.segments = nil
 	err := l.m.fs.KeepSpares() // do not begin what would have to wait
 	if err == nil {
-		err = loader{l}.run(l.loadState() == unrecovered)
+		err = l.run(l.loadState() == unrecovered)
 	}
 	if err != nil {
 		l.producers.Release()
@@ -129,10 +129,6 @@ func (l *Log) readFiles() error {
 	}
 	return err
 }
-
-// loader is a log while its files are read. filesMu and appendMu are held, and no reader can see the log yet, so its methods change
-// what those of a loaded log must not.
-type loader struct{ *Log }
 
 func (l loader) run(unclean bool) error {
 	fsys := l.m.fs
@@ -170,7 +166,7 @@ func (l loader) run(unclean bool) error {
 	if err != nil {
 		return err
 	}
-	l.setRemote(remote)
+	l.tier.setRemote(remote)
 	for _, name := range files.Leftovers {
 		if len(files.Bases) == 0 {
 			break // they explain why there is no segment; see CheckPresent
@@ -239,7 +235,7 @@ func (l loader) run(unclean bool) error {
 		l.firstCopy.Store(l.readFirstCopy())
 	}
 	l.producers = l.m.producers.NewState()
-	if err := l.rebuildProducersFrom(files.Snapshots, localStart, end); err != nil {
+	if err := l.rebuildProducers(files.Snapshots, localStart, end); err != nil {
 		return err
 	}
 	if unclean {
@@ -249,8 +245,8 @@ func (l loader) run(unclean bool) error {
 	}
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	l.openTxn = noOffset
-	l.noteTransactions()
+	l.unstable.open = noOffset
+	l.unstable.update(l.producers)
 	l.durable.Store(end)
 	for _, s := range l.segments {
 		s.Commit(s.Size())
@@ -259,7 +255,7 @@ func (l loader) run(unclean bool) error {
 	l.publishOffsets(start, max(localStart, min(checkpointed.HighWatermark, end)), end)
 	l.staleWatermark = l.highWatermark.Load() < end
 	if missing != nil {
-		l.ensureTier().missing.Store(missing)
+		l.tier.ensure().missing.Store(missing)
 		l.presumeRemote()
 	}
 	return nil
@@ -270,7 +266,7 @@ func (l loader) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Seg
 	if len(bases) == 0 {
 		// Nothing was ever appended, or no segment survived: never reuse offsets that were durable.
 		base := max(c.RecoveryPoint, c.LogStart)
-		if r := l.remote(); r != nil {
+		if r := l.tier.remote(); r != nil {
 			base = r.end
 		}
 		l.commits.CreatedSegment()

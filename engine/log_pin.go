@@ -54,7 +54,7 @@ func (l *Log) pin(end func() int64) *Pinned {
 	if p.openedTo = p.Start; p.tiered {
 		p.openedTo = max(p.Start, l.localStart())
 	}
-	t := l.ensureTier()
+	t := l.tier.ensure()
 	t.pins = append(t.pins, p)
 	return p
 }
@@ -72,7 +72,7 @@ func (p *Pinned) end(why error) {
 	l.m.pins.remove(p, counted)
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	t := l.tier.Load()
+	t := l.tier.ensure()
 	t.pins = slices.DeleteFunc(t.pins, func(other *Pinned) bool { return other == p })
 }
 
@@ -85,7 +85,7 @@ func (p *Pinned) Err() error {
 
 // pins returns the pins that have not ended. viewMu must not be held.
 func (l *Log) pins() []*Pinned {
-	t := l.tier.Load()
+	t := l.tier.state.Load()
 	if t == nil {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (p *Pinned) openInLog(from int64) (*Sealed, error) {
 
 // openBatches is Log.openSegment for the pinned batches.
 func (p *Pinned) openBatches(from int64) (*Sealed, error) {
-	return p.log.openSegment(readArgs{offset: from, upTo: p.End, pinned: true}, p.epochs)
+	return p.log.openSegment(logRead{log: p.log, offset: from, upTo: p.End, belowStart: true}, p.epochs)
 }
 
 // truncations returns a number that changes when bytes of the log are removed. It waits for a

@@ -22,7 +22,7 @@ func (p *Pinned) neededFrom() int64 {
 	defer p.mu.Unlock()
 	from := p.openedTo
 	if p.tiered {
-		from = max(from, p.log.uploaded())
+		from = max(from, p.log.tier.uploaded())
 	}
 	if from >= p.End || p.ended != nil {
 		return noOffset
@@ -113,7 +113,7 @@ func (p *Pinned) reopen(from int64) (_ *Sealed, found bool, _ error) {
 // OpenTail is OpenSealed for all local batches from offset from on, for a log that is about to be deleted. It includes the
 // active segment, and the records that are not stable. The caller releases each Range.
 func (l *Log) OpenTail(from int64) ([]*Sealed, error) {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return nil, err
 	}
 	p := l.Pin()

@@ -2,12 +2,11 @@ package engine
 
 import (
 	"errors"
-	"path/filepath"
 	"slices"
 	"time"
 
-	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -15,20 +14,7 @@ import (
 
 // SetForeignEnd says that the producer ids below offset may be another cluster's. A producer that has such an id here is a new one.
 // It is not stored, and does not load the log.
-func (l *Log) SetForeignEnd(offset int64) { l.ensureTier().foreignEnd.Store(offset) }
-
-// withoutForeign applies SetForeignEnd to a state of this log, before that judges an append or becomes a snapshot.
-func (l *Log) withoutForeign(p *producer.State) *producer.State {
-	p.ForgetBelow(l.foreignEnd())
-	return p
-}
-
-func (l *Log) foreignEnd() int64 {
-	if t := l.tier.Load(); t != nil {
-		return t.foreignEnd.Load()
-	}
-	return 0
-}
+func (l *Log) SetForeignEnd(offset int64) { l.tier.ensure().foreignEnd.Store(offset) }
 
 // snapshotUnreplicated reports whether the producer state may come from a snapshot above the high watermark. The markers
 // between the two then do not hold back the last stable offset.
@@ -52,7 +38,7 @@ func (l *Log) Producers() []producer.Info {
 	}
 	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
-	return l.withoutForeign(l.producers).All()
+	return l.tier.withoutForeign(l.producers).All()
 }
 
 // OpenTxns lists the producers with an open transaction, sorted by id. It is very cheap if there are
@@ -71,7 +57,7 @@ func (l *Log) OpenTxns() []producer.Info {
 func (l *Log) FirstOpenTxnOffset() int64 {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	return l.openTxn
+	return l.unstable.open
 }
 
 // expireProducers drops the producers idle since before (ms).
@@ -81,50 +67,15 @@ func (l *Log) expireProducers(before int64) {
 	l.producers.Expire(before)
 }
 
-// resetProducers deletes the producer snapshots and resets the producer state to offset. appendMu is
-// held.
-func (l *Log) resetProducers(offset int64) error {
-	for _, at := range l.snapshots {
-		if err := l.m.fs.Remove(l.snapshotPath(at)); err != nil && !vfs.IsNotExist(err) {
-			return err
-		}
-	}
-	l.snapshots = nil
-	l.producers.Clear(offset)
-	l.producers.SnapshotAt = -1
-	return nil
-}
-
-// restoreProducers takes the producer state of a log that restarts at offset from a snapshot. It stores
-// the snapshot if it can, because the file of the remote part has only the newest batches. appendMu is held.
-func (l *Log) restoreProducers(snapshot []byte, offset int64) error {
-	if err := l.producers.Restore(snapshot, offset); err != nil || l.producers.Len() == 0 {
-		return err
-	}
-	if err := l.snapshot(); disk.IsFailure(err) {
-		return err
-	}
-	return nil
-}
-
-// rebuildProducers rebuilds the producer state for a log that ends at end. appendMu is held.
-func (l *Log) rebuildProducers(end int64) error {
-	files, err := ondisk.ListLogFiles(l.m.fs, l.path)
-	if err != nil {
-		return err
-	}
-	return l.rebuildProducersFrom(files.Snapshots, l.localStart(), end)
-}
-
-// rebuildProducersFrom loads the newest valid snapshot and replays the batches after it. start
-// is the local log start offset.
-func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
+// rebuildProducers loads the newest valid snapshot and replays the batches after it. start
+// is the local log start offset. appendMu is held.
+func (l *Log) rebuildProducers(snapshots []int64, start, end int64) error {
 	p := l.producers
 	left, err := p.LoadSnapshot(l.m.fs, l.path, snapshots, start, end)
 	if err != nil {
 		return err
 	}
-	l.snapshots = left
+	l.snapshots.offsets = left
 	if p.SnapshotAt < 0 {
 		if err := l.readRemoteProducers(p); err != nil && !errors.Is(err, ErrCorrupt) { // like a damaged snapshot
 			return err
@@ -154,8 +105,47 @@ func applyTo(p *producer.State) func(vfs.File, ondisk.BatchInfo, recordbatch.Bat
 	}
 }
 
+// replayProducers applies the batches of segments from p.End up to end.
+func replayProducers(p *producer.State, segments []*segment.Segment, end int64) error {
+	from, apply := p.End, applyTo(p)
+	if from >= end {
+		return nil
+	}
+	for _, s := range segments[segment.IndexOf(segments, from):] {
+		err := s.EachBatch(from, func(f vfs.File, at ondisk.BatchInfo, header recordbatch.Batch) error {
+			if at.BaseOffset >= end {
+				return nil
+			}
+			return apply(f, at, header)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // hadProducers returns false if the producer state was empty at every segment boundary. appendMu is held.
-func (l *Log) hadProducers() bool { return l.producers.Len() > 0 || len(l.snapshots) > 0 }
+func (l *Log) hadProducers() bool { return l.producers.Len() > 0 || len(l.snapshots.offsets) > 0 }
+
+// producersBefore is the producer state of the newest snapshot at or below offset, or else at the
+// first segment.
+func (l *Log) producersBefore(offset int64) *producer.State {
+	p := producer.NewState(l.m.cfg.MaxProducers)
+	for n := len(l.snapshots.offsets); n > 0; n-- {
+		at := l.snapshots.offsets[n-1]
+		if at > offset || at < l.segments[0].Base && l.tier.remote() != nil {
+			continue
+		}
+		if p.ReadSnapshot(l.m.fs, snapshotPath(l.path, at), at) == nil {
+			return p
+		}
+	}
+	if l.tier.remote() == nil || l.readRemoteProducers(p) != nil {
+		p.Clear(l.segments[0].Base)
+	}
+	return p
+}
 
 // scheduleEviction asks the janitor to trim the producer budget, unless it is about to.
 func (m *LogManager) scheduleEviction() {
@@ -191,57 +181,9 @@ func (m *LogManager) evictProducers() {
 	}
 }
 
-// A checkpoint writes a producer snapshot once the appended bytes reach snapshotBytes or
-// snapshotFactor times the snapshot's size, whichever is larger. This way, loading a log does not read
-// the headers of a whole segment.
-const (
-	snapshotBytes  = 8 << 20
-	snapshotFactor = 8
-)
-
-// snapshotDue reports whether the next checkpoint should write a snapshot. appendMu is held.
-func (l *Log) snapshotDue() bool {
-	return l.unsnapshotted >= max(snapshotBytes, snapshotFactor*l.producers.SnapshotSize())
-}
-
-// keptSnapshots is how many of the newest snapshots are kept, in addition to those at segment base
-// offsets. The second newest is needed if a crash cuts the log back below the newest.
-const keptSnapshots = 2
-
-// snapshot writes the producer state at the log end. It does not sync: the checksum detects a torn
-// file, and the state can be rebuilt from the log. appendMu is held.
+// snapshot writes the producer state at the log end. appendMu is held.
 func (l *Log) snapshot() error {
-	fsys, at := l.m.fs, l.producers.End
-	path := l.snapshotPath(at)
-	if err := vfs.WriteFile(fsys, path, l.withoutForeign(l.producers).EncodeSnapshot()); err != nil {
-		return err
-	}
-	l.producers.SnapshotAt, l.unsnapshotted = at, 0
-	if n := len(l.snapshots); n == 0 || l.snapshots[n-1] < at {
-		l.snapshots = append(l.snapshots, at)
-	}
-	return l.pruneSnapshots()
-}
-
-// pruneSnapshots removes the snapshots that neither begin a segment nor are among the newest.
-func (l *Log) pruneSnapshots() error {
-	bases := make(map[int64]bool, len(l.segments))
-	for _, s := range l.segments {
-		bases[s.Base] = true
-	}
-	kept := l.snapshots[:0]
-	for i, at := range l.snapshots {
-		if bases[at] || i >= len(l.snapshots)-keptSnapshots {
-			kept = append(kept, at)
-			continue
-		}
-		err := l.m.fs.Remove(l.snapshotPath(at))
-		if err != nil && !vfs.IsNotExist(err) {
-			return err
-		}
-	}
-	l.snapshots = kept
-	return nil
+	return l.snapshots.write(l.m.fs, l.path, l.tier.withoutForeign(l.producers), l.segments)
 }
 
 // GuardTxn returns the guard for a batch that is about to begin a transaction. The guard is nil if the
@@ -249,15 +191,10 @@ func (l *Log) pruneSnapshots() error {
 //
 // Errors: those of loading the log.
 func (l *Log) GuardTxn(b recordbatch.Batch) (*producer.TxnGuard, error) {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return nil, err
 	}
 	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
 	return l.producers.Guard(b, l.nowMs()), nil
-}
-
-// snapshotPath returns the path of the snapshot that covers the offsets below end.
-func (l *Log) snapshotPath(end int64) string {
-	return filepath.Join(l.path, ondisk.OffsetFileName(end)+ondisk.SnapshotSuffix)
 }

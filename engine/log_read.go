@@ -37,21 +37,30 @@ type ReadInfo struct {
 // Errors: ErrOffsetOutOfRange (offset below the log start or above the log end), ErrOffsetMoved,
 // ErrCorrupt, ErrStorage, ErrLogClosed.
 func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
-	return l.read(readArgs{offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch})
+	return logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch}.run()
 }
 
 // ReadNoWait is like Read, but returns ErrWouldBlock instead of waiting for the disk, opening a file,
 // or waiting for a lock that is held meanwhile.
 func (l *Log) ReadNoWait(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
-	return l.read(readArgs{offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, noWait: true})
+	return logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, noWait: true}.run()
 }
 
-func (l *Log) read(a readArgs) (ReadInfo, error) {
+// logRead carries one read through its steps: findPositions in memory, then readPinned in one segment.
+type logRead struct {
+	log                    *Log
+	offset, maxBytes, upTo int64
+	minOneBatch, noWait    bool
+	belowStart             bool // also read what the segments have below the log start offset
+}
+
+func (r logRead) run() (ReadInfo, error) {
+	l := r.log
 	if !l.isLoaded() {
-		if a.noWait {
+		if r.noWait {
 			return ReadInfo{}, ErrWouldBlock
 		}
-		if err := l.ensureLoaded(); err != nil {
+		if err := l.Load(); err != nil {
 			return ReadInfo{}, err
 		}
 	}
@@ -59,9 +68,9 @@ func (l *Log) read(a readArgs) (ReadInfo, error) {
 		return ReadInfo{}, err
 	}
 	for {
-		info, err := l.readOnce(a)
+		info, err := r.once()
 		if !errors.Is(err, segment.ErrGone) { // otherwise the segment was deleted after the lookup: retry
-			l.suspect(a.offset, readCheckBytes, err)
+			l.suspect(r.offset, readCheckBytes, err)
 			return info, err
 		}
 		if closed := l.Err(); closed != nil {
@@ -83,26 +92,27 @@ type readPositions struct {
 	cut        int64            // a batch boundary at or below start+maxBytes
 }
 
-func (l *Log) readOnce(a readArgs) (ReadInfo, error) {
-	none := ReadInfo{StartOffset: a.offset}
-	p, empty, err := l.findPositions(a)
+func (r logRead) once() (ReadInfo, error) {
+	l := r.log
+	none := ReadInfo{StartOffset: r.offset}
+	p, empty, err := r.findPositions()
 	if err != nil || empty {
 		return none, err
 	}
 	s := p.segment
-	if _, err := s.AcquireToRead(a.noWait); err != nil {
+	if _, err := s.AcquireToRead(r.noWait); err != nil {
 		return none, l.readFailed(err)
 	}
-	info, err := l.readPinned(p, a)
+	info, err := r.readPinned(p)
 	if err != nil || info.Range == nil {
 		s.Release()
 	}
 	if errors.Is(err, errNextSegment) { // a gap up to the next segment: compaction or corruption
-		if err := l.checkGap(p.segment, p.next, a.offset, a.noWait); err != nil {
+		if err := r.checkGap(p.segment, p.next); err != nil {
 			return none, l.readFailed(err)
 		}
-		a.offset = p.next.Base
-		return l.readOnce(a)
+		r.offset = p.next.Base
+		return r.once()
 	}
 	return info, l.readFailed(err)
 }
@@ -111,13 +121,14 @@ func (l *Log) readOnce(a readArgs) (ReadInfo, error) {
 var errNextSegment = errors.New("offset is in a later segment")
 
 // checkGap distinguishes a compaction gap from a missing segment when neither s nor next has a batch
-// at offset. If the log is not compacted and shows no sign of earlier compaction, and no roll has left
+// at the offset. If the log is not compacted and shows no sign of earlier compaction, and no roll has left
 // the gap, it returns ErrCorrupt.
-func (l *Log) checkGap(s, next *segment.Segment, offset int64, noWait bool) error {
+func (r logRead) checkGap(s, next *segment.Segment) error {
+	l := r.log
 	if l.cfg.Load().Compact || s.GapKnown() {
 		return nil
 	}
-	if noWait {
+	if r.noWait {
 		return ErrWouldBlock
 	}
 	if allowed, err := s.GapAllowed(next); err != nil {
@@ -132,7 +143,7 @@ func (l *Log) checkGap(s, next *segment.Segment, offset int64, noWait bool) erro
 	}
 	if whole && l.dir().cleanedTo(l.tp) == 0 {
 		return fmt.Errorf("%w: %s ends at offset %d, the next segment begins at %d, and no batch contains offset %d",
-			ErrCorrupt, s.Path(), end, next.Base, offset)
+			ErrCorrupt, s.Path(), end, next.Base, r.offset)
 	}
 	s.MarkGapKnown()
 	return nil
@@ -154,15 +165,16 @@ func (l *Log) readFailed(err error) error {
 }
 
 // findPositions resolves as much of a read as it can from memory.
-func (l *Log) findPositions(a readArgs) (p readPositions, empty bool, err error) {
+func (r logRead) findPositions() (p readPositions, empty bool, err error) {
+	l := r.log
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	offset, upTo, start, end := a.offset, a.upTo, l.logStart.Load(), l.logEnd.Load()
+	offset, upTo, start, end := r.offset, r.upTo, l.logStart.Load(), l.logEnd.Load()
 	if l.failure != nil {
 		return p, true, l.failure
 	}
-	kept := a.pinned && offset >= l.segments[0].Base
-	if offset < start && !kept || offset > end {
+	kept := r.belowStart && offset >= l.segments[0].Base
+	if (offset < start && !kept) || offset > end {
 		return p, true, fmt.Errorf("%w: %s: offset %d is not in [%d, %d]", ErrOffsetOutOfRange, l.tp, offset, start, end)
 	}
 	if offset < l.localStart() && !kept {
@@ -192,7 +204,7 @@ func (l *Log) findPositions(a readArgs) (p readPositions, empty bool, err error)
 		if i > 0 && p.holds(l.recent.at(i-1)) {
 			p.firstBatch = int64(l.recent.at(i-1).position) - p.start
 		}
-		p.cut = l.boundary(&p, p.start+a.maxBytes)
+		p.cut = p.boundary(&l.recent, p.start+r.maxBytes)
 	}
 	return p, false, nil
 }
@@ -204,41 +216,35 @@ func (p *readPositions) holds(b recentBatch) bool {
 
 // boundary returns the highest position at or below limit at which a recent batch starts in p's
 // segment, or -1 if there is none. viewMu is held.
-func (l *Log) boundary(p *readPositions, limit int64) int64 {
-	for i := range l.recent.ring {
-		if b := l.recent.at(i); p.holds(b) && int64(b.position) <= limit {
+func (p *readPositions) boundary(recent *recentBatches, limit int64) int64 {
+	for i := range recent.ring {
+		if b := recent.at(i); p.holds(b) && int64(b.position) <= limit {
 			return int64(b.position)
 		}
 	}
 	return -1
 }
 
-type readArgs struct {
-	offset, maxBytes, upTo int64
-	minOneBatch, noWait    bool
-	pinned                 bool // also read what the segments have below the log start offset
-}
-
 // readPinned completes p from the segment's index and batch headers and creates the Range, which takes
 // over the caller's pin.
-func (l *Log) readPinned(p readPositions, a readArgs) (_ ReadInfo, err error) {
+func (r logRead) readPinned(p readPositions) (_ ReadInfo, err error) {
 	s := p.segment
 	f := s.File()
 	if p.start < 0 {
-		b, found, err := s.Locate(f, a.offset, p.size, a.noWait)
+		b, found, err := s.Locate(f, r.offset, p.size, r.noWait)
 		if err != nil {
 			return ReadInfo{}, err
 		}
 		if !found {
 			if p.next == nil {
-				return ReadInfo{}, fmt.Errorf("%w: no batch contains offset %d", ErrCorrupt, a.offset)
+				return ReadInfo{}, fmt.Errorf("%w: no batch contains offset %d", ErrCorrupt, r.offset)
 			}
 			return ReadInfo{}, errNextSegment
 		}
 		p.start, p.startBase, p.firstBatch, p.empty = b.Position, b.BaseOffset, b.Size, b.Empty
 	}
 	if p.end < 0 {
-		b, found, err := s.Locate(f, a.upTo, p.size, a.noWait)
+		b, found, err := s.Locate(f, r.upTo, p.size, r.noWait)
 		if err != nil {
 			return ReadInfo{}, err
 		}
@@ -254,14 +260,14 @@ func (l *Log) readPinned(p readPositions, a readArgs) (_ ReadInfo, err error) {
 	info := ReadInfo{StartOffset: p.startBase, Empty: p.empty}
 	switch {
 	case n <= 0:
-		return ReadInfo{StartOffset: a.offset}, nil
-	case n <= a.maxBytes:
-	case p.firstBatch > a.maxBytes && !a.minOneBatch:
-		return ReadInfo{StartOffset: a.offset}, nil
-	case p.firstBatch > a.maxBytes:
+		return ReadInfo{StartOffset: r.offset}, nil
+	case n <= r.maxBytes:
+	case p.firstBatch > r.maxBytes && !r.minOneBatch:
+		return ReadInfo{StartOffset: r.offset}, nil
+	case p.firstBatch > r.maxBytes:
 		n = min(n, p.firstBatch)
 	default:
-		n = a.maxBytes
+		n = r.maxBytes
 		if cut := p.cutAt(n); cut > p.start {
 			n = cut - p.start
 		} else {
@@ -269,7 +275,7 @@ func (l *Log) readPinned(p readPositions, a readArgs) (_ ReadInfo, err error) {
 		}
 	}
 	info.Size = int(n)
-	info.Range = newRange(s, l, f, p.start, int(n))
+	info.Range = newRange(s, r.log, f, p.start, int(n))
 	return info, nil
 }
 
@@ -290,7 +296,7 @@ func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool
 	if l.awaitLoaded() != nil {
 		return 0, false
 	}
-	p, empty, err := l.findPositions(readArgs{offset: offset, upTo: upTo})
+	p, empty, err := logRead{log: l, offset: offset, upTo: upTo}.findPositions()
 	if err != nil || empty {
 		return 0, false
 	}

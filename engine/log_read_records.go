@@ -20,7 +20,7 @@ import (
 // Errors: those of Read.
 func (l *Log) ReadRecords(offset int64, maxBytes int, upTo int64, minOneBatch, noWait bool) (ReadInfo, error) {
 	for {
-		info, err := l.read(readArgs{offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, noWait: noWait})
+		info, err := logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, noWait: noWait}.run()
 		if err != nil || info.Range == nil || !info.Empty {
 			return info, err
 		}

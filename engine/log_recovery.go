@@ -209,13 +209,13 @@ func (l *Log) writeUnused() (r recoveredLog, ok bool) {
 		return r, false
 	}
 	work := checkpointWork{inSteps: true}
-	file, ok := l.recoverUnused(&work)
+	file, ok := loader{l}.recoverUnused(&work)
 	ok = ok && l.dir().WriteFailed(work.finish(l.dir())) == nil
 	return recoveredLog{l, l.loadCount, file}, ok
 }
 
 // recoverUnused is the part of writeUnused that needs appendMu.
-func (l *Log) recoverUnused(work *checkpointWork) (file ondisk.LogOffsets, ok bool) {
+func (l loader) recoverUnused(work *checkpointWork) (file ondisk.LogOffsets, ok bool) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	err := l.readFiles()
@@ -232,7 +232,7 @@ func (l *Log) recoverUnused(work *checkpointWork) (file ondisk.LogOffsets, ok bo
 		}
 	}
 	if err == nil {
-		file, err = l.prepareCheckpointLocked(work)
+		file, err = work.addLocked(l.Log)
 	}
 	if err != nil {
 		_ = l.dir().WriteFailed(err) // disk full: retried on first use
@@ -240,16 +240,15 @@ func (l *Log) recoverUnused(work *checkpointWork) (file ondisk.LogOffsets, ok bo
 	return file, err == nil
 }
 
-// unload drops the in-memory state of a log that was read but is not in use. filesMu and appendMu are
-// held.
-func (l *Log) unload() {
+// unload drops the in-memory state of a log that was read but is not in use.
+func (l loader) unload() {
 	for _, s := range l.segments {
 		s.Abandon()
 	}
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	l.segments, l.endedTxns, l.openTxn = nil, nil, noOffset
+	l.segments, l.unstable = nil, noUnstableTxns
 	l.producers.Release()
-	l.producers, l.snapshots, l.unsnapshotted, l.changed = nil, nil, 0, false
+	l.producers, l.snapshots, l.changed = nil, snapshots{}, false
 	l.epochs.unload()
 }

@@ -169,7 +169,7 @@ func TestGapWithoutRecoveryPoint(t *testing.T) {
 		must(t, vfs.WriteFile(disk, segmentPath(testTP, 0), batches(t, b)[0]))
 		wantEnd, wantAside := int64(1), 3
 		if !rolledHere {
-			must(t, disk.Remove(l.contiguousPath(0)))
+			must(t, disk.Remove(contiguousPath(l.path, 0)))
 			wantEnd, wantAside = 8, 0
 		}
 		m = openManager(t, Config{FS: disk, Stepped: true})

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/producer"
@@ -27,54 +26,12 @@ import (
 // EpochEntry records that the batches of a leader epoch begin at an offset.
 type EpochEntry = ondisk.EpochEntry
 
-// remoteBounds is what stays in memory of an ondisk.RemotePart. It is never modified.
-type remoteBounds struct {
-	end, maxTimestamp int64
-	// presumed means that there is no file; see presumeRemote.
-	presumed bool
-}
-
-// tierState is what only a log with a copy in the object store needs.
-type tierState struct {
-	// remote is set while ondisk.RemotePartFile exists. Changed under appendMu and after
-	// Log.stay, or by the load or presumeRemote.
-	remote atomic.Pointer[remoteBounds]
-	// missing describes the offsets that the load found neither deleted nor in a file, until the topic's
-	// settings are known.
-	missing atomic.Pointer[ondisk.RemotePart]
-	// foundUntiered means that tiering was switched on before the log was loaded, so nothing is missing.
-	foundUntiered atomic.Bool
-	// uploaded is the offset given to SetUploaded. Changed under viewMu.
-	uploaded atomic.Int64
-	pins     []*Pinned // guarded by viewMu
-	// sourceStart is the offset given to SetSourceStart.
-	sourceStart atomic.Int64
-	// foreignEnd is the offset given to SetForeignEnd.
-	foreignEnd atomic.Int64
-}
-
-// ensureTier returns the log's tierState, creating it if needed.
-func (l *Log) ensureTier() *tierState {
-	if l.tier.Load() == nil {
-		l.tier.CompareAndSwap(nil, new(tierState))
-	}
-	return l.tier.Load()
-}
-
-// remote returns the bounds of the remote part, or nil if there is none.
-func (l *Log) remote() *remoteBounds {
-	if t := l.tier.Load(); t != nil {
-		return t.remote.Load()
-	}
-	return nil
-}
-
 // LocalLogStartOffset is the first offset that may be read from this log's segments. The offsets from
 // LogStartOffset up to it are only in tiered storage.
 func (l *Log) LocalLogStartOffset() int64 { l.awaitLoaded(); return l.localStart() }
 
 func (l *Log) localStart() int64 {
-	if r := l.remote(); r != nil {
+	if r := l.tier.remote(); r != nil {
 		return max(l.logStart.Load(), min(r.end, l.logEnd.Load()))
 	}
 	return l.logStart.Load()
@@ -84,19 +41,9 @@ func (l *Log) movedError(offset int64) error {
 	return fmt.Errorf("%w: %s: offset %d is below the local log start offset %d", ErrOffsetMoved, l.tp, offset, l.localStart())
 }
 
-// setRemote publishes the remote part, or that there is none.
-func (l *Log) setRemote(part *ondisk.RemotePart) {
-	l.forgetMissing()
-	if part != nil {
-		l.ensureTier().remote.Store(&remoteBounds{end: part.End, maxTimestamp: part.MaxTimestamp})
-	} else if t := l.tier.Load(); t != nil {
-		t.remote.Store(nil)
-	}
-}
-
 // storeRemote durably replaces the file of the remote part, or removes it if part is nil. appendMu is held.
 func (l *Log) storeRemote(part *ondisk.RemotePart) error {
-	if part == nil && l.remote() == nil {
+	if part == nil && l.tier.remote() == nil {
 		return nil
 	}
 	return storeRemotePart(l.m.fs, l.path, part)
@@ -111,40 +58,6 @@ func storeRemotePart(fsys vfs.FS, dir string, part *ondisk.RemotePart) error {
 		return err
 	}
 	return fsys.SyncDir(dir)
-}
-
-// remotePartWithout describes the remote part that the log has without its first n segments, if it then
-// starts at start. It returns nil if there is none, unless the log is tiered: an empty remote part
-// then records that the segments were deleted on purpose. appendMu is held.
-func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) {
-	part := &ondisk.RemotePart{Start: start, End: l.segments[n].Base, MaxTimestamp: -1}
-	if start >= part.End && !l.cfg.Load().Tiered {
-		return nil, nil
-	}
-	part.Start = min(start, part.End)
-	if start >= part.End { // read nothing: this deletion may be the way past a damaged segment
-		part.Epochs = epochsBelow(l.epochs.list(), part.End)
-		return part, nil
-	}
-	if r := l.remote(); r != nil && start < r.end {
-		part.MaxTimestamp = r.maxTimestamp
-	}
-	for _, s := range l.segments[:n] {
-		ts, err := s.RetentionTimestamp()
-		if err != nil {
-			return nil, err
-		}
-		part.MaxTimestamp = max(part.MaxTimestamp, ts)
-	}
-	part.Epochs = epochsBelow(l.epochs.list(), part.End)
-	if l.hadProducers() {
-		p := l.producersBefore(part.End)
-		if err := replayProducers(p, l.segments[:n], part.End); err != nil {
-			return nil, err
-		}
-		part.Producers, _ = producer.SplitSnapshot(l.withoutForeign(p).EncodeSnapshot())
-	}
-	return part, nil
 }
 
 // epochsBelow returns the epochs that begin below end.
@@ -192,7 +105,7 @@ func (l loader) dropSegmentsBelow(end int64) error {
 // readRemoteProducers replaces p with the producer state at the end of the remote part, if the log has
 // one. appendMu is held, or the log is being loaded.
 func (l *Log) readRemoteProducers(p *producer.State) error {
-	if r := l.remote(); r == nil || r.presumed {
+	if r := l.tier.remote(); r == nil || r.presumed {
 		return nil
 	}
 	part, err := ondisk.ReadRemotePart(l.m.fs, l.path)
@@ -215,36 +128,7 @@ func (l *Log) StateAtLocalStart() (epochs []EpochEntry, producers []byte, _ erro
 
 // checkTiered schedules forgetRemote if it has work to do. If that fails, retention tries again.
 func (l *Log) checkTiered() {
-	if l.remote() != nil && l.cfg.Load().untiered() {
-		l.dir().deletions.After(0, func() { l.m.logBackgroundError(l.forgetRemote()) })
+	if l.tier.remote() != nil && l.cfg.Load().untiered() {
+		l.dir().deletions.After(0, func() { l.m.logBackgroundError(retention{l}.forgetRemote()) })
 	}
-}
-
-// forgetRemote raises the log start offset to the local one if the topic is no longer tiered.
-func (l *Log) forgetRemote() error {
-	if l.remote() == nil || !l.cfg.Load().untiered() || !l.isLoaded() {
-		return nil
-	}
-	defer l.stay()()
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if err := l.usableLocked(); err != nil || !l.cfg.Load().untiered() {
-		return err
-	}
-	start := l.localStart()
-	err := l.segments[0].Materialize() // after an interrupted RestartAt, only the remote part says where the log begins
-	if err == nil {
-		err = l.storeRemote(nil)
-	}
-	if err != nil {
-		return l.dir().ChangeFailed(fmt.Errorf("removal of %s of %s: %w", ondisk.RemotePartFile, l.tp, err))
-	}
-	if err := l.raiseStart(start); err != nil {
-		return err
-	}
-	l.setRemote(nil)
-	l.logStartMoved(start)
-	l.m.logger.Info("tiered storage is turned off: the log starts at its first local segment", "topic", l.tp.Topic,
-		"partition", l.tp.Partition, "logStartOffset", start)
-	return nil
 }

@@ -17,10 +17,10 @@ import "kserver/engine/internal/ondisk"
 // The log is being loaded, and its leader epochs are not yet trimmed.
 func (l loader) missingPart(start int64) *ondisk.RemotePart {
 	first := l.segments[0].Base
-	if start >= first || l.remote() != nil || l.cfg.Load().untiered() {
+	if start >= first || l.tier.remote() != nil || l.cfg.Load().untiered() {
 		return nil
 	}
-	if t := l.tier.Load(); t != nil && t.foundUntiered.Load() {
+	if l.tier.get().foundUntiered.Load() {
 		return nil
 	}
 	return &ondisk.RemotePart{Start: start, End: first, MaxTimestamp: l.nowMs(), Epochs: epochsBelow(l.epochs.list(), first)}
@@ -29,16 +29,16 @@ func (l loader) missingPart(start int64) *ondisk.RemotePart {
 // presumeRemote makes the missing offsets the remote part if the topic is tiered, and forgets them if it is
 // not. It does no I/O: until local retention writes the file, each load comes to the same result. viewMu is held.
 func (l *Log) presumeRemote() {
-	cfg, t := l.cfg.Load(), l.tier.Load()
-	if t == nil || cfg.provisional {
+	cfg := l.cfg.Load()
+	if cfg.provisional {
 		return
 	}
-	defer l.forgetMissing() // last, so that orderedStart never returns the first segment's offset
-	part := t.missing.Load()
+	defer l.tier.forgetMissing() // last, so that orderedStart never returns the first segment's offset
+	part := l.tier.get().missing.Load()
 	if part == nil || !cfg.Tiered {
 		return
 	}
-	t.remote.Store(&remoteBounds{end: part.End, maxTimestamp: part.MaxTimestamp, presumed: true})
+	l.tier.ensure().remote.Store(&remoteBounds{end: part.End, maxTimestamp: part.MaxTimestamp, presumed: true})
 	l.epochs.prepend(part.Epochs)
 	l.epochs.truncateFromStart(part.Start)
 	l.publishOffsets(part.Start, l.highWatermark.Load(), l.logEnd.Load())
@@ -46,19 +46,10 @@ func (l *Log) presumeRemote() {
 		"partition", l.tp.Partition, "logStartOffset", part.Start, "localLogStartOffset", part.End)
 }
 
-// forgetMissing is called when it is decided where the log starts.
-func (l *Log) forgetMissing() {
-	if t := l.tier.Load(); t != nil {
-		t.missing.Store(nil)
-	}
-}
-
 // orderedStart is the log start offset to write to a checkpoint.
 func (l *Log) orderedStart() int64 {
-	if t := l.tier.Load(); t != nil {
-		if part := t.missing.Load(); part != nil {
-			return part.Start
-		}
+	if part := l.tier.get().missing.Load(); part != nil {
+		return part.Start
 	}
 	return l.logStart.Load()
 }
@@ -66,7 +57,7 @@ func (l *Log) orderedStart() int64 {
 // checkpointStart makes the start of a log durable when tiering is switched on. Otherwise a crash would
 // make its expired segments look missing.
 func (l *Log) checkpointStart() {
-	if l.ensureLoaded() == nil && l.logStart.Load() > 0 {
+	if l.Load() == nil && l.logStart.Load() > 0 {
 		l.m.logBackgroundError(l.dir().writeLogStarts(l))
 	}
 }

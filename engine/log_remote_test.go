@@ -237,8 +237,8 @@ func TestUploadedRecordsSurviveAPowerFailure(t *testing.T) {
 
 func TestOpenSealed(t *testing.T) {
 	l := filledTiered(t)
-	for _, at := range slices.Clone(l.snapshots) { // the state must not depend on them
-		l.must(l.mem.Remove(l.snapshotPath(at)))
+	for _, at := range slices.Clone(l.snapshots.offsets) { // the state must not depend on them
+		l.must(l.mem.Remove(snapshotPath(l.path, at)))
 	}
 	s, err := l.OpenSealed(14)
 	l.must(err)

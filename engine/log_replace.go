@@ -83,7 +83,7 @@ func (l *Log) stateToCopy() (copyState, error) {
 }
 
 func (l *Log) stateToCopyLocked() (copyState, error) {
-	return copyState{l.segmentList(), slices.Clone(l.snapshots), l.epochs.encode(), l.firstCopy.Load()}, l.usableLocked()
+	return copyState{l.segmentList(), slices.Clone(l.snapshots.offsets), l.epochs.encode(), l.firstCopy.Load()}, l.usableLocked()
 }
 
 // stay keeps the log in its directory, for an operation that uses the directory outside of appendMu. Calls may nest. A
@@ -125,7 +125,7 @@ func (l *Log) whileStopped(f func(copyState) error) (end int64, err error) {
 
 // relocate gives the log the durable copy of its files in another directory. It is called within whileStopped.
 func (l *Log) relocate(to *logDir, segments []*segment.Segment, snapshots []int64) {
-	l.path, l.snapshots, l.changed, l.contiguousFrom = segments[0].Dir(), snapshots, true, noOffset
+	l.path, l.snapshots.offsets, l.changed, l.contiguousFrom = segments[0].Dir(), snapshots, true, noOffset
 	l.viewMu.Lock()
 	l.segments = segments
 	l.viewMu.Unlock()

@@ -9,6 +9,7 @@ import (
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
@@ -16,15 +17,19 @@ import (
 // segmentSuffixes are all files a segment may have.
 var segmentSuffixes = []string{".log", ".index", ".timeindex", ondisk.TxnIndexSuffix, ondisk.SnapshotSuffix}
 
-// applyRetention deletes the oldest segments according to retention.ms, retention.bytes, their local
+// retention deletes the oldest segments of a loaded log, and keeps its remote part in step with that.
+type retention struct{ log *Log }
+
+// apply deletes the oldest segments according to retention.ms, retention.bytes, their local
 // forms and the log start offset. Like Kafka's UnifiedLog.deleteOldSegments, it deletes only whole segments
-// below the high watermark, and rolls first if the active segment has expired too. The log must be loaded.
-func (l *Log) applyRetention() error {
-	if err := l.forgetRemote(); err != nil {
+// below the high watermark, and rolls first if the active segment has expired too.
+func (r retention) apply() error {
+	l := r.log
+	if err := r.forgetRemote(); err != nil {
 		return err
 	}
 	l.appendMu.Lock()
-	plan, err := l.planRetention(l.uploaded(), noOffset)
+	plan, err := r.plan(l.tier.uploaded(), noOffset)
 	l.appendMu.Unlock()
 	if err == nil && plan.seal {
 		err = l.Seal()
@@ -42,16 +47,16 @@ func (l *Log) applyRetention() error {
 	if plan.start == l.logEnd.Load() {
 		_ = l.saveEpochs() // a full disk must not prevent the deletion, and a failed one prevents it anyway
 	}
-	uploaded := l.uploaded()
-	if err := l.syncKept(plan.deletable, uploaded); err != nil {
+	uploaded := l.tier.uploaded()
+	if err := r.syncKept(plan.deletable, uploaded); err != nil {
 		return err
 	}
 	deleted := 0
 	for n := 1; n > 0 && deleted < plan.deletable && err == nil; deleted += n {
-		n, err = l.deleteOldest(uploaded)
+		n, err = r.deleteOldest(uploaded)
 	}
 	if deleted > 0 {
-		l.noteDeleted(deleted)
+		r.noteDeleted(deleted)
 	}
 	return err
 }
@@ -59,7 +64,8 @@ func (l *Log) applyRetention() error {
 // syncKept syncs the records below the offset uploaded that stay when the first n segments go, regardless of
 // flush.messages. Remote segments need not end where local ones do. A log that lost those records in a
 // crash could end inside a remote segment whose first records it has deleted.
-func (l *Log) syncKept(n int, uploaded int64) error {
+func (r retention) syncKept(n int, uploaded int64) error {
+	l := r.log
 	l.viewMu.Lock()
 	kept := slices.Clone(l.segments[min(n, len(l.segments)):])
 	kept = slices.DeleteFunc(kept, func(s *segment.Segment) bool { return s.Base >= uploaded || s.Durable() })
@@ -73,17 +79,14 @@ func (l *Log) syncKept(n int, uploaded int64) error {
 }
 
 // SetSourceStart lets retention delete the records of a mirror below offset. It is not stored.
-func (l *Log) SetSourceStart(offset int64) { l.ensureTier().sourceStart.Store(offset) }
+func (l *Log) SetSourceStart(offset int64) { l.tier.ensure().sourceStart.Store(offset) }
 
 // RetentionEnd returns the offset from which records stay, whatever their age and the size of the log.
 func (l *Log) RetentionEnd() int64 {
 	if !l.cfg.Load().Mirror {
 		return noOffset
 	}
-	if t := l.tier.Load(); t != nil {
-		return max(l.logStart.Load(), t.sourceStart.Load())
-	}
-	return l.logStart.Load()
+	return max(l.logStart.Load(), l.tier.get().sourceStart.Load())
 }
 
 // retentionPlan is what retention does to a log.
@@ -97,8 +100,9 @@ type retentionPlan struct {
 	seal bool
 }
 
-// planRetention applies the limits to the segments below the offset upTo. The store has the offsets below uploaded. appendMu is held.
-func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error) {
+// plan applies the limits to the segments below the offset upTo. The store has the offsets below uploaded. appendMu is held.
+func (r retention) plan(uploaded, upTo int64) (plan retentionPlan, err error) {
+	l := r.log
 	if err := l.usableLocked(); err != nil {
 		return plan, err
 	}
@@ -109,15 +113,15 @@ func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error
 		maxBytes = cfg.RetentionBytes
 	}
 	// Records expire in offset order, so an old segment waits for newer timestamps in the remote part.
-	if r := l.remote(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {
+	if remote := l.tier.remote(); remote != nil && plan.start < remote.end && now-remote.maxTimestamp <= maxMs {
 		maxMs = -1
 	}
-	plan.deletable, err = l.pastLimits(0, min(upTo, l.RetentionEnd()), now, maxMs, maxBytes, (*segment.Segment).RetentionTimestamp)
+	plan.deletable, err = r.pastLimits(0, min(upTo, l.RetentionEnd()), now, maxMs, maxBytes, (*segment.Segment).RetentionTimestamp)
 	if err != nil {
 		return plan, err
 	}
 	if plan.deletable > 0 {
-		plan.end = l.segmentEnd(plan.deletable - 1)
+		plan.end = r.segmentEnd(plan.deletable - 1)
 		plan.start = max(plan.start, plan.end)
 	}
 	if !cfg.Tiered {
@@ -125,12 +129,12 @@ func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error
 	}
 	now = l.nowMs() // the store keeps these records, so a doubtful clock need not fill the disk
 	since := func(s *segment.Segment) (int64, error) { return s.LocalRetentionTimestamp(now) }
-	past, err := l.pastLimits(plan.deletable, upTo, now, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, since)
+	past, err := r.pastLimits(plan.deletable, upTo, now, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, since)
 	if err != nil || past == 0 {
 		return plan, err
 	}
-	plan.localEnd = l.segmentEnd(past - 1)
-	for plan.deletable < past && (l.segmentEnd(plan.deletable) <= uploaded || planted.Is(planted.DeletedBeforeUpload)) {
+	plan.localEnd = r.segmentEnd(past - 1)
+	for plan.deletable < past && (r.segmentEnd(plan.deletable) <= uploaded || planted.Is(planted.DeletedBeforeUpload)) {
 		plan.deletable++
 	}
 	plan.seal = past == len(l.segments) && plan.deletable < past
@@ -140,7 +144,8 @@ func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error
 // pastLimits returns the index of the first segment, from the index from on, that must stay under the
 // given limits, or ends after upTo. A negative limit is none. since returns the time from which a
 // segment's age counts. appendMu is held.
-func (l *Log) pastLimits(from int, upTo, now, maxMs, maxBytes int64, since func(*segment.Segment) (int64, error)) (int, error) {
+func (r retention) pastLimits(from int, upTo, now, maxMs, maxBytes int64, since func(*segment.Segment) (int64, error)) (int, error) {
+	l := r.log
 	var left int64
 	for _, s := range l.segments[from:] {
 		left += s.Size()
@@ -148,8 +153,8 @@ func (l *Log) pastLimits(from int, upTo, now, maxMs, maxBytes int64, since func(
 	start, upTo := l.logStart.Load(), min(upTo, l.highWatermark.Load())
 	for i := from; i < len(l.segments); i++ {
 		s := l.segments[i]
-		size, end := s.Size(), l.segmentEnd(i)
-		if end > upTo || i+1 == len(l.segments) && size == 0 {
+		size, end := s.Size(), r.segmentEnd(i)
+		if emptyActive := i+1 == len(l.segments) && size == 0; end > upTo || emptyActive {
 			return i, nil
 		}
 		expired := false
@@ -169,7 +174,8 @@ func (l *Log) pastLimits(from int, upTo, now, maxMs, maxBytes int64, since func(
 }
 
 // segmentEnd returns the offset after the i-th segment. appendMu is held.
-func (l *Log) segmentEnd(i int) int64 {
+func (r retention) segmentEnd(i int) int64 {
+	l := r.log
 	if i+1 < len(l.segments) {
 		return l.segments[i+1].Base
 	}
@@ -184,7 +190,7 @@ func (l *Log) LocalRetentionEnd() int64 {
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	plan, _ := l.planRetention(l.uploaded(), noOffset) // the next retention check reports the error
+	plan, _ := retention{l}.plan(l.tier.uploaded(), noOffset) // the next retention check reports the error
 	return plan.localEnd
 }
 
@@ -194,23 +200,24 @@ func (l *Log) LocalRetentionEnd() int64 {
 // The entry of the next segment must be durable first, or a crash could leave no segment, and so must the previous deletion.
 // That sync takes a second on a busy device, so it runs without appendMu. Only the syncs after a roll, and the further ones
 // of a tiered log, hold up appends.
-func (l *Log) deleteOldest(uploaded int64) (n int, _ error) {
+func (r retention) deleteOldest(uploaded int64) (n int, _ error) {
+	l := r.log
 	l.appendMu.LockBriefly()
 	path, synced := l.path, slices.Clone(l.segments)
 	l.appendMu.Unlock()
 	syncErr := l.m.fs.SyncDir(path)
 	if !vfs.IsNotExist(syncErr) && syncErr != nil { // the log may have been deleted
-		return 0, l.retentionFailed(syncErr)
+		return 0, r.failed(syncErr)
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	plan, err := l.planRetention(min(uploaded, l.uploaded()), l.pinnedFrom())
+	plan, err := r.plan(min(uploaded, l.tier.uploaded()), l.pinnedFrom())
 	if err != nil || plan.deletable == 0 {
 		return 0, err
 	}
 	n, start := plan.deletable, plan.start
-	if !l.cfg.Load().Tiered && l.remote() == nil {
-		n, start = 1, max(l.logStart.Load(), l.segmentEnd(0))
+	if !l.cfg.Load().Tiered && l.tier.remote() == nil {
+		n, start = 1, max(l.logStart.Load(), r.segmentEnd(0))
 	}
 	if n == len(l.segments) {
 		err = l.roll(l.logEnd.Load())
@@ -219,28 +226,29 @@ func (l *Log) deleteOldest(uploaded int64) (n int, _ error) {
 		err = l.m.fs.SyncDir(l.path)
 	}
 	if err != nil {
-		return 0, l.retentionFailed(err)
+		return 0, r.failed(err)
 	}
-	remote, err := l.remotePartWithout(n, start)
+	remote, err := r.remotePartWithout(n, start)
 	if err != nil {
 		return 0, l.readFailed(err)
 	}
-	if err := l.replaceOldest(n, start, remote); err != nil {
-		return 0, l.retentionFailed(err)
+	if err := r.replaceOldest(n, start, remote); err != nil {
+		return 0, r.failed(err)
 	}
 	return n, nil
 }
 
-// retentionFailed classifies an error of a write. After a full disk, the next check tries again.
-func (l *Log) retentionFailed(err error) error {
+// failed classifies an error of a write. After a full disk, the next check tries again.
+func (r retention) failed(err error) error {
 	if err == nil {
 		return nil
 	}
-	return l.dir().WriteFailed(fmt.Errorf("retention of %s: %w", l.tp, err))
+	return r.log.dir().WriteFailed(fmt.Errorf("retention of %s: %w", r.log.tp, err))
 }
 
 // replaceOldest replaces the first n segments with the remote part, which may be nil. The directory is synced, and appendMu is held.
-func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error {
+func (r retention) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error {
+	l := r.log
 	gone := l.segments[:n]
 	err := l.storeRemote(remote)
 	if vfs.IsDiskFull(err) { // only this deletion may be able to free space
@@ -258,7 +266,7 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 	l.viewMu.Lock()
 	l.segments = append([]*segment.Segment(nil), l.segments[n:]...)
 	l.publishOffsets(start, l.highWatermark.Load(), l.logEnd.Load())
-	l.setRemote(remote)
+	l.tier.setRemote(remote)
 	l.viewMu.Unlock()
 	l.epochs.truncateFromStart(start)
 	l.logStartMoved(start)
@@ -272,7 +280,8 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 }
 
 // noteDeleted logs that retention has deleted n segments, and removes what recovery had set aside from them.
-func (l *Log) noteDeleted(n int) {
+func (r retention) noteDeleted(n int) {
+	l := r.log
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if l.usableLocked() != nil {
@@ -341,11 +350,77 @@ func (l *Log) deleteSegment(s *segment.Segment, sync bool) error {
 }
 
 // freeOverdue deletes the segments that may have waited for a pin, without the further wait of file.delete.delay.ms.
-func (l *Log) freeOverdue() {
-	err := l.applyRetention()
+func (r retention) freeOverdue() {
+	l := r.log
+	err := r.apply()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if l.usableLocked() == nil {
 		l.m.logBackgroundError(errors.Join(err, l.dir().removeRebuildable(l.path, false)))
 	}
+}
+
+// remotePartWithout describes the remote part that the log has without its first n segments, if it then
+// starts at start. It returns nil if there is none, unless the log is tiered: an empty remote part
+// then records that the segments were deleted on purpose. appendMu is held.
+func (r retention) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) {
+	l := r.log
+	part := &ondisk.RemotePart{Start: start, End: l.segments[n].Base, MaxTimestamp: -1}
+	if start >= part.End && !l.cfg.Load().Tiered {
+		return nil, nil
+	}
+	part.Start = min(start, part.End)
+	if start >= part.End { // read nothing: this deletion may be the way past a damaged segment
+		part.Epochs = epochsBelow(l.epochs.list(), part.End)
+		return part, nil
+	}
+	if remote := l.tier.remote(); remote != nil && start < remote.end {
+		part.MaxTimestamp = remote.maxTimestamp
+	}
+	for _, s := range l.segments[:n] {
+		ts, err := s.RetentionTimestamp()
+		if err != nil {
+			return nil, err
+		}
+		part.MaxTimestamp = max(part.MaxTimestamp, ts)
+	}
+	part.Epochs = epochsBelow(l.epochs.list(), part.End)
+	if l.hadProducers() {
+		p := l.producersBefore(part.End)
+		if err := replayProducers(p, l.segments[:n], part.End); err != nil {
+			return nil, err
+		}
+		part.Producers, _ = producer.SplitSnapshot(l.tier.withoutForeign(p).EncodeSnapshot())
+	}
+	return part, nil
+}
+
+// forgetRemote raises the log start offset to the local one if the topic is no longer tiered.
+func (r retention) forgetRemote() error {
+	l := r.log
+	if l.tier.remote() == nil || !l.cfg.Load().untiered() || !l.isLoaded() {
+		return nil
+	}
+	defer l.stay()()
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if err := l.usableLocked(); err != nil || !l.cfg.Load().untiered() {
+		return err
+	}
+	start := l.localStart()
+	err := l.segments[0].Materialize() // after an interrupted RestartAt, only the remote part says where the log begins
+	if err == nil {
+		err = l.storeRemote(nil)
+	}
+	if err != nil {
+		return l.dir().ChangeFailed(fmt.Errorf("removal of %s of %s: %w", ondisk.RemotePartFile, l.tp, err))
+	}
+	if err := l.raiseStart(start); err != nil {
+		return err
+	}
+	l.tier.setRemote(nil)
+	l.logStartMoved(start)
+	l.m.logger.Info("tiered storage is turned off: the log starts at its first local segment", "topic", l.tp.Topic,
+		"partition", l.tp.Partition, "logStartOffset", start)
+	return nil
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"hash/fnv"
 	"path/filepath"
 	"slices"
@@ -74,17 +75,17 @@ func (l *Log) tooOld(s *segment.Segment, cfg *LogConfig, maxTimestamp int64) boo
 	if cfg.Compact && cfg.MaxCompactionLagMs > 0 {
 		limit = min(limit, cfg.MaxCompactionLagMs) // the active segment is not compacted (KIP-354)
 	}
-	return s.Age(maxTimestamp, l.nowMs) > limit-l.jitter(min(cfg.SegmentJitterMs, limit), s.Base)
+	return s.Age(maxTimestamp, l.nowMs) > limit-rollJitter(l.tp, min(cfg.SegmentJitterMs, limit), s.Base)
 }
 
-// jitter returns a value below bound, so that logs created together do not roll at the same time. It
+// rollJitter returns a value below bound, so that logs created together do not roll at the same time. It
 // depends only on the segment's name, so that it needs neither state nor a random source.
-func (l *Log) jitter(bound, base int64) int64 {
+func rollJitter(tp TopicPartition, bound, base int64) int64 {
 	if bound == 0 {
 		return 0
 	}
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(l.tp.String()))
+	_, _ = h.Write([]byte(tp.String()))
 	_, _ = h.Write([]byte(ondisk.OffsetFileName(base)))
 	return int64(h.Sum64() % uint64(bound))
 }
@@ -121,6 +122,25 @@ func (l *Log) roll(base int64) error {
 	return nil
 }
 
+// Seal rolls the active segment unless it is empty, so that its records can be uploaded.
+//
+// Errors: ErrStorage, with ErrDiskFull if there was no space; ErrLogClosed.
+func (l *Log) Seal() error {
+	if err := l.Load(); err != nil {
+		return err
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if err := l.usableLocked(); err != nil || l.activeLocked().Size() == 0 {
+		return err
+	}
+	l.changed = true
+	if err := l.roll(l.logEnd.Load()); err != nil {
+		return l.dir().ChangeFailed(fmt.Errorf("roll of %s: %w", l.tp, err))
+	}
+	return nil
+}
+
 // markContiguous is called before a segment is created after the active one. It ensures that recovery can
 // tell if a crash keeps the new segment, and loses the end or the whole of the active one.
 //
@@ -129,7 +149,7 @@ func (l *Log) roll(base int64) error {
 func (l *Log) markContiguous() error {
 	base, unnamed := l.activeLocked().Base, l.commits.HasNewSegments() && len(l.segments) == 1
 	if base < l.contiguousFrom {
-		if err := vfs.WriteFile(l.m.fs, l.contiguousPath(base), nil); err != nil {
+		if err := vfs.WriteFile(l.m.fs, contiguousPath(l.path, base), nil); err != nil {
 			return err
 		}
 	} else if !unnamed { // the loss of a segment that is not the first shows as a gap
@@ -142,8 +162,8 @@ func (l *Log) markContiguous() error {
 	return nil
 }
 
-func (l *Log) contiguousPath(base int64) string {
-	return filepath.Join(l.path, ondisk.OffsetFileName(base)+ondisk.ContiguousSuffix)
+func contiguousPath(dir string, base int64) string {
+	return filepath.Join(dir, ondisk.OffsetFileName(base)+ondisk.ContiguousSuffix)
 }
 
 // loadContiguous sets contiguousFrom, and removes the files that a recovery point has made unnecessary.
@@ -155,7 +175,7 @@ func (l loader) loadContiguous(marks []int64, recoveryPoint int64) {
 	l.contiguousFrom = 0
 	if l.loadState() != unrecovered { // recovery changes as little as it can
 		for _, base := range marks {
-			_ = l.m.fs.Remove(l.contiguousPath(base)) // the next load tries again
+			_ = l.m.fs.Remove(contiguousPath(l.path, base)) // the next load tries again
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (m *LogManager) SetLogStartOffsets(starts []LogStart) []error {
 
 // deleteBelow raises the log start offset in memory.
 func (l *Log) deleteBelow(offset int64) error {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return err
 	}
 	l.appendMu.Lock()
@@ -68,7 +68,7 @@ func (l *Log) raiseStart(offset int64) error {
 		return fmt.Errorf("%w: %s: new log start offset %d is above the high watermark %d", ErrOffsetOutOfRange, l.tp, offset, hw)
 	}
 	if offset >= l.logStart.Load() {
-		l.forgetMissing()
+		l.tier.forgetMissing()
 	}
 	if offset > l.logStart.Load() {
 		l.publishOffsets(offset, l.highWatermark.Load(), l.logEnd.Load())

@@ -107,7 +107,7 @@ const (
 // admit makes the Log of a partition in this directory, and registers it with the manager. It reads nothing.
 // topicID is nil if it is to be read from the directory. createMu is held, or the manager is being opened.
 func (d *logDir) admit(tp TopicPartition, topicID *[16]byte, cfg LogConfig, origin logOrigin) *Log {
-	l := &Log{tp: tp, m: d.m, path: filepath.Join(d.Path, tp.String()), openTxn: noOffset}
+	l := &Log{tp: tp, m: d.m, path: filepath.Join(d.Path, tp.String()), unstable: noUnstableTxns}
 	l.home.Store(d)
 	l.cfg.Store(d.m.shareConfig(cfg))
 	l.topicID.Store(topicID)

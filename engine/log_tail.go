@@ -16,7 +16,7 @@ func (l *Log) Tail() (end int64, epoch int32, err error) {
 	if end, epoch, ok := l.cleanTail(); ok {
 		return end, epoch, nil
 	}
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return 0, -1, err
 	}
 	return l.logEnd.Load(), l.epochs.latest(), nil

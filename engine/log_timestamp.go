@@ -13,7 +13,7 @@ import (
 //
 // Errors: ErrCorrupt, ErrStorage, ErrLogClosed.
 func (l *Log) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return -1, -1, -1, false, err
 	}
 	found, err := l.searchSegments(ts, upTo, func(s *segment.Segment) (bool, error) {
@@ -26,7 +26,7 @@ func (l *Log) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, epoch
 // MaxTimestampOffset finds the first record with the largest timestamp of the segments, if it is below upTo
 // (KIP-734). Results and errors are those of OffsetForTimestamp.
 func (l *Log) MaxTimestampOffset(upTo int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return -1, -1, -1, false, err
 	}
 	largest := int64(-1)

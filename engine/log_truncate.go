@@ -39,7 +39,7 @@ func (m *LogManager) Truncate(truncations []Truncation) map[*Log]error {
 	for _, t := range truncations {
 		l := t.By.log
 		defer l.stay()()
-		if err := l.ensureLoaded(); err != nil {
+		if err := l.Load(); err != nil {
 			failed[l] = err
 			continue
 		}
@@ -68,8 +68,8 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]Truncation, failed map[*Log]e
 	for _, l := range logs {
 		var at logCut
 		err := to[l].By.locked(func() (err error) {
-			if at, err = l.findCut(to[l].Offset); err == nil {
-				_, err = to[l].By.saveCommitted(to[l].Offset, at)
+			if at, err = to[l].By.findCut(to[l].Offset); err == nil {
+				_, err = at.saveCommitted()
 			}
 			return err
 		})
@@ -95,8 +95,10 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]Truncation, failed map[*Log]e
 	}
 }
 
-// logCut is where a truncation ends a log.
+// logCut is where a truncation ends a log. It is valid while appendMu is held.
 type logCut struct {
+	by       Writer
+	offset   int64 // the first offset to remove
 	segment  int   // index of the segment that is shortened
 	position int64 // position in that segment; 0 deletes the whole segment
 	end      int64 // the new log end
@@ -105,7 +107,8 @@ type logCut struct {
 // findCut finds where a truncation to offset ends the log: after the last batch that is entirely below it.
 // The log must not end in a gap that compaction has left, because recovery would take that for a loss.
 // appendMu is held.
-func (l *Log) findCut(offset int64) (at logCut, err error) {
+func (w Writer) findCut(offset int64) (at logCut, err error) {
+	l := w.log
 	for i := segment.IndexOf(l.segments, offset); i >= 0 && at.position == 0; i-- {
 		position, end, err := l.segments[i].EndBelow(offset)
 		if at.segment > i && errors.Is(err, ErrCorrupt) { // the damage stays, and need not be read
@@ -114,7 +117,7 @@ func (l *Log) findCut(offset int64) (at logCut, err error) {
 		if err != nil {
 			return at, l.readFailed(err)
 		}
-		at = logCut{i, position, end}
+		at = logCut{w, offset, i, position, end}
 	}
 	return at, nil
 }
@@ -132,7 +135,7 @@ func (w Writer) truncateTo(offset int64) error {
 	if offset >= l.logEnd.Load() {
 		return nil
 	}
-	at, err := l.findCut(offset)
+	at, err := w.findCut(offset)
 	if err != nil {
 		return err
 	}
@@ -147,7 +150,7 @@ func (w Writer) truncateTo(offset int64) error {
 		defer keep.Release()
 	}
 	// Only these three steps need disk space, so a full disk leaves the log unchanged.
-	save, err := w.saveCut(offset, at)
+	save, err := at.save()
 	if err != nil {
 		return err
 	}
@@ -166,15 +169,16 @@ func (w Writer) truncateTo(offset int64) error {
 		return l.appendFailed(err)
 	}
 	defer next.Release()
-	if err := l.applyCut(at, next, tmp, save); err != nil {
+	if err := at.apply(next, tmp, save); err != nil {
 		return l.dir().Fail(fmt.Errorf("truncation of %s to %d: %w", l.tp, offset, err))
 	}
 	return nil
 }
 
-// applyCut is the part of a truncation that cannot be undone. next, whose file is tmp, becomes the active segment.
+// apply is the part of a truncation that cannot be undone. next, whose file is tmp, becomes the active segment.
 // save is called before a segment is deleted.
-func (l *Log) applyCut(at logCut, next *segment.Segment, tmp string, save func(*segment.Segment) error) error {
+func (at logCut) apply(next *segment.Segment, tmp string, save func(*segment.Segment) error) error {
+	l := at.by.log
 	l.changed = true
 	l.cleanAborts.Add(1)
 	l.truncatePins(at.end)
@@ -214,15 +218,25 @@ func (l *Log) applyCut(at logCut, next *segment.Segment, tmp string, save func(*
 		l.viewMu.Unlock()
 	}
 	l.epochs.truncateFromEnd(end)
-	if err := l.m.fs.Outlast(func() error { return l.rebuildProducers(end) }); err != nil {
+	if err := l.m.fs.Outlast(at.rebuildProducers); err != nil {
 		return err
 	}
 	l.viewMu.Lock()
-	l.endedTxns = nil
-	l.noteTransactions()
+	l.unstable.ended = nil
+	l.unstable.update(l.producers)
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), end)
 	l.viewMu.Unlock()
 	return l.m.fs.SyncDir(l.path)
+}
+
+// rebuildProducers rebuilds the producer state of the truncated log.
+func (at logCut) rebuildProducers() error {
+	l := at.by.log
+	files, err := ondisk.ListLogFiles(l.m.fs, l.path)
+	if err != nil {
+		return err
+	}
+	return l.rebuildProducers(files.Snapshots, l.localStart(), at.end)
 }
 
 // hideFrom makes the offsets at or after end invisible to readers, and keeps only the segments in
@@ -235,9 +249,9 @@ func (l *Log) hideFrom(left []*segment.Segment, next *segment.Segment, end int64
 		l.contiguousFrom = noOffset // the recovery point may be 0 now
 	}
 	l.recent.clear()
-	l.openTxn, l.endedTxns = noOffset, nil
+	l.unstable = noUnstableTxns
 	l.durable.Store(min(l.durable.Load(), end))
-	l.lowerUploaded(end)
+	l.tier.lowerUploaded(end)
 	l.commits.Truncated(end)
 	l.publishOffsets(min(l.logStart.Load(), end), min(l.highWatermark.Load(), end), end)
 }

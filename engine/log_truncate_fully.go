@@ -22,7 +22,7 @@ func (w Writer) TruncateFullyAndStartAt(offset int64) error {
 	if w.log.cfg.Load().Tiered { // its empty remote part tells a load that no segment is missing
 		return w.RestartAt(offset, offset, nil, nil)
 	}
-	return w.restart(offset, offset, nil)
+	return restart{w, offset, offset, nil}.run()
 }
 
 // TruncateFullyAndStartAt is Writer.TruncateFullyAndStartAt for a log that is not replicated.
@@ -44,13 +44,19 @@ func (w Writer) RestartAt(offset, logStart int64, epochs []EpochEntry, producers
 	if err := errors.Join(remote.Validate(), producer.NewState(l.m.cfg.MaxProducers).Restore(producers, offset)); err != nil {
 		return fmt.Errorf("restart of %s at offset %d: %w", l.tp, offset, err)
 	}
-	return w.restart(offset, logStart, remote)
+	return restart{w, offset, logStart, remote}.run()
 }
 
-// restart replaces the log with one that has no local records. remote is nil if it has no remote part.
-func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error {
-	l := w.log
-	if err := cmp.Or(l.ensureLoaded(), l.createDir()); err != nil {
+// restart replaces a log with one that has no local records.
+type restart struct {
+	by               Writer
+	offset, logStart int64              // the new log end offset and log start offset
+	remote           *ondisk.RemotePart // nil if the new log has no remote part
+}
+
+func (r restart) run() error {
+	w, l := r.by, r.by.log
+	if err := cmp.Or(l.Load(), l.createDir()); err != nil {
 		return err
 	}
 	defer l.stay()()
@@ -63,8 +69,8 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 	if err := w.locked(func() error { first = l.segments[0].Base; return nil }); err != nil {
 		return err
 	}
-	most := ondisk.EndingAt(min(first, logStart))
-	most.LogStart = logStart // if the restart fails, deleted records must not reappear
+	most := ondisk.EndingAt(min(first, r.logStart))
+	most.LogStart = r.logStart // if the restart fails, deleted records must not reappear
 	defer holdFiles(l)()
 	if err := l.dir().lower(map[*Log]ondisk.LogOffsets{l: most}); err != nil {
 		return err
@@ -75,60 +81,61 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 		}
 		// Same order as in a truncation: create the new files, hide the old segments from readers, then
 		// delete them, newest first.
-		if err := l.prepareRemote(remote); err != nil {
+		if err := r.prepareRemote(); err != nil {
 			return l.appendFailed(err)
 		}
-		next, tmp, err := l.m.pool.CreateTemporary(l.path, offset, l.nowMs())
+		next, tmp, err := l.m.pool.CreateTemporary(l.path, r.offset, l.nowMs())
 		if err != nil {
 			return l.appendFailed(err)
 		}
 		defer next.Release()
-		if err := l.replaceSegments(next, tmp, logStart, remote); err != nil {
-			return l.dir().Fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
+		if err := r.replaceSegments(next, tmp); err != nil {
+			return l.dir().Fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, r.offset, err))
 		}
 		return nil
 	})
 }
 
 // replaceSegments is the part of a restart that cannot be undone. next, whose file is tmp, becomes the only segment.
-func (l *Log) replaceSegments(next *segment.Segment, tmp string, logStart int64, remote *ondisk.RemotePart) error {
+func (r restart) replaceSegments(next *segment.Segment, tmp string) error {
+	l := r.by.log
 	l.changed = true
 	l.cleanAborts.Add(1)
 	l.truncatePins(0)
-	offset := next.Base
 	gone := l.segments
-	l.hideFrom(nil, next, min(l.logStart.Load(), offset))
+	l.hideFrom(nil, next, min(l.logStart.Load(), r.offset))
 	for n := len(gone) - 1; n >= 0; n-- {
 		if err := l.deleteSegment(gone[n], true); err != nil {
 			return err
 		}
 	}
-	if err := l.resetState(offset, remote); err != nil {
+	if err := r.resetState(); err != nil {
 		return err
 	}
 	if err := l.m.fs.Rename(tmp, next.Path()); err != nil {
 		return err
 	}
 	l.viewMu.Lock()
-	l.setRemote(remote)
-	l.lowerUploaded(0)
-	l.noteTransactions()
-	l.publishOffsets(logStart, offset, offset)
-	l.durable.Store(offset)
-	l.commits.SetEnd(offset)
+	l.tier.setRemote(r.remote)
+	l.tier.lowerUploaded(0)
+	l.unstable.update(l.producers)
+	l.publishOffsets(r.logStart, r.offset, r.offset)
+	l.durable.Store(r.offset)
+	l.commits.SetEnd(r.offset)
 	l.viewMu.Unlock()
 	// The directory too: the next commit round may be journaled, or may never come.
 	return l.dir().Sync(1, disk.NamesTargets([]disk.SyncTarget{{Dir: l.dir().Path}}, l.path, true, true)...)
 }
 
-// prepareRemote durably writes the file of a remote part under its temporary name. remote may be nil.
-func (l *Log) prepareRemote(remote *ondisk.RemotePart) error {
-	if remote == nil {
+// prepareRemote durably writes the file of the remote part, if there is one, under its temporary name.
+func (r restart) prepareRemote() error {
+	l := r.by.log
+	if r.remote == nil {
 		return nil
 	}
 	file := disk.SyncTarget{Path: filepath.Join(l.path, ondisk.RemotePartFile+ondisk.TmpSuffix)}
-	stored := *remote
-	stored.Producers, _ = producer.SplitSnapshot(remote.Producers)
+	stored := *r.remote
+	stored.Producers, _ = producer.SplitSnapshot(r.remote.Producers)
 	if err := vfs.WriteFile(l.m.fs, file.Path, stored.Encode()); err != nil {
 		return err
 	}
@@ -137,7 +144,8 @@ func (l *Log) prepareRemote(remote *ondisk.RemotePart) error {
 
 // resetState replaces the leader epochs, the producer state and the file of the remote part, while the
 // directory has no segment. appendMu is held.
-func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
+func (r restart) resetState() error {
+	l := r.by.log
 	l.epochs.clear()
 	// After a crash, the last epoch in the file would pass for that of expired records.
 	if err := l.m.fs.Remove(filepath.Join(l.path, ondisk.LeaderEpochFile)); err == nil {
@@ -147,14 +155,16 @@ func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
 	} else if !vfs.IsNotExist(err) {
 		return err
 	}
-	if err := l.resetProducers(offset); err != nil {
+	if err := l.snapshots.removeAll(l.m.fs, l.path); err != nil {
 		return err
 	}
-	if remote == nil {
+	l.producers.Clear(r.offset)
+	l.producers.SnapshotAt = -1
+	if r.remote == nil {
 		return l.storeRemote(nil)
 	}
-	l.epochs.prepend(remote.Epochs)
-	l.epochs.truncateFromStart(remote.Start)
+	l.epochs.prepend(r.remote.Epochs)
+	l.epochs.truncateFromStart(r.remote.Start)
 	// No old snapshot may come back after a crash. And the directory must not be lost, or a replay of
 	// the commit journal would recreate it with records and no remote part.
 	fsys := l.m.fs
@@ -165,5 +175,18 @@ func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
 	if err := fsys.Rename(path+ondisk.TmpSuffix, path); err != nil {
 		return err
 	}
-	return errors.Join(fsys.SyncDir(l.path), l.restoreProducers(remote.Producers, offset))
+	return errors.Join(fsys.SyncDir(l.path), r.restoreProducers())
+}
+
+// restoreProducers takes the producer state from the snapshot of the remote part. It stores
+// the snapshot if it can, because the file of the remote part has only the newest batches. appendMu is held.
+func (r restart) restoreProducers() error {
+	l := r.by.log
+	if err := l.producers.Restore(r.remote.Producers, r.offset); err != nil || l.producers.Len() == 0 {
+		return err
+	}
+	if err := l.snapshot(); disk.IsFailure(err) {
+		return err
+	}
+	return nil
 }

@@ -34,7 +34,8 @@ const truncatedSuffix = ".truncated"
 type savedPath func(s *segment.Segment, position int64) string
 
 // truncatedPath is a savedPath. The names of a partition sort by offset, and a repeated truncation finds the same name.
-func (l *Log) truncatedPath(s *segment.Segment, position int64) string {
+func (at logCut) truncatedPath(s *segment.Segment, position int64) string {
+	l := at.by.log
 	h := fnv.New64a()
 	_, _ = fmt.Fprint(h, l.tp, position, s.Size())
 	if f, err := s.Acquire(); err == nil {
@@ -45,10 +46,10 @@ func (l *Log) truncatedPath(s *segment.Segment, position int64) string {
 	return filepath.Join(l.dir().Path, ondisk.RetiredDirName(l.tp, [16]byte(id), truncatedSuffix))
 }
 
-// firstRemoved returns where the bytes that a cut removes begin. s is nil if there are none. appendMu is held.
-func (l *Log) firstRemoved(at logCut) (s *segment.Segment, position int64) {
+// firstRemoved returns where the bytes that the cut removes begin. s is nil if there are none.
+func (at logCut) firstRemoved() (s *segment.Segment, position int64) {
 	position = at.position
-	for _, s := range l.segments[at.segment:] {
+	for _, s := range at.by.log.segments[at.segment:] {
 		if position < s.Size() {
 			return s, position
 		}
@@ -57,20 +58,23 @@ func (l *Log) firstRemoved(at logCut) (s *segment.Segment, position int64) {
 	return nil, 0
 }
 
-// saveCommitted reports whether a truncation to offset removes committed records, and if so, copies the first part. Call it
-// before the high watermark on disk is lowered: after a crash, only the copy shows that they were committed. appendMu is held.
-func (w Writer) saveCommitted(offset int64, at logCut) (committed bool, err error) {
-	l, d := w.log, w.log.dir()
-	s, position := l.firstRemoved(at)
+// saveCommitted reports whether the cut removes committed records, and if so, copies the first part. Call it
+// before the high watermark on disk is lowered: after a crash, only the copy shows that they were committed.
+func (at logCut) saveCommitted() (committed bool, err error) {
+	l, d, offset := at.by.log, at.by.log.dir(), at.offset
+	s, position := at.firstRemoved()
 	highWatermark := l.highWatermark.Load()
-	if w.role != following || s == nil || offset < l.localStart() || offset >= highWatermark && d.truncatedFiles.Load() == 0 {
+	removesRecords := s != nil && offset >= l.localStart()
+	// An earlier attempt may have saved the records, and then lowered the high watermark.
+	mayBeCommitted := offset < highWatermark || d.truncatedFiles.Load() > 0
+	if at.by.role != following || !removesRecords || !mayBeCommitted {
 		return false, nil
 	}
-	path := l.truncatedPath(s, position)
+	path := at.truncatedPath(s, position)
 	if _, err := l.m.fs.Stat(path); err == nil || offset >= highWatermark {
 		return err == nil, nil
 	}
-	if err := l.copyFrom(s, position, path); err != nil {
+	if err := at.copyFrom(s, position, path); err != nil {
 		return false, fmt.Errorf("cannot save the committed records from offset %d, which the leader lacks: %w", offset, err)
 	}
 	d.truncatedFiles.Add(1)
@@ -79,24 +83,24 @@ func (w Writer) saveCommitted(offset int64, at logCut) (committed bool, err erro
 	return true, nil
 }
 
-// saveCut copies the first part of what a truncation to offset must save. It returns the function that saves the other
-// segments once they are hidden from readers. appendMu is held.
-func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*segment.Segment) error, err error) {
-	l := w.log
-	committed, err := w.saveCommitted(offset, at)
+// save copies the first part of what the cut must save. It returns the function that saves the other
+// segments once they are hidden from readers.
+func (at logCut) save() (saveRest func(*segment.Segment) error, err error) {
+	l := at.by.log
+	committed, err := at.saveCommitted()
 	if err != nil {
 		return nil, err
 	}
-	first, position := l.firstRemoved(at)
+	first, position := at.firstRemoved()
 	l.viewMu.Lock()
 	stale := l.staleWatermark
 	l.viewMu.Unlock()
 	var name savedPath
 	if committed {
-		name = l.truncatedPath
-	} else if w.role == following && first != nil && stale {
+		name = at.truncatedPath
+	} else if at.by.role == following && first != nil && stale {
 		name = (*segment.Segment).TornPath
-		if err := l.copyFrom(first, position, name(first, position)); err != nil && !errors.Is(err, ErrDiskFull) {
+		if err := at.copyFrom(first, position, name(first, position)); err != nil && !errors.Is(err, ErrDiskFull) {
 			return nil, err
 		}
 	}
@@ -120,7 +124,8 @@ func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*segment.Segment
 }
 
 // copyFrom durably copies the bytes of a segment from position on. The file appears at path when it is complete.
-func (l *Log) copyFrom(s *segment.Segment, position int64, path string) error {
+func (at logCut) copyFrom(s *segment.Segment, position int64, path string) error {
+	l := at.by.log
 	size, fsys := s.Size()-position, l.m.fs
 	if err := l.dir().CheckRoom(size, disk.ForUpkeep); err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
-	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -117,29 +116,10 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 	return nil
 }
 
-// producersBefore is the producer state of the newest snapshot at or below offset, or else at the
-// first segment.
-func (l *Log) producersBefore(offset int64) *producer.State {
-	p := producer.NewState(l.m.cfg.MaxProducers)
-	for n := len(l.snapshots); n > 0; n-- {
-		at := l.snapshots[n-1]
-		if at > offset || at < l.segments[0].Base && l.remote() != nil {
-			continue
-		}
-		if p.ReadSnapshot(l.m.fs, filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix), at) == nil {
-			return p
-		}
-	}
-	if l.remote() == nil || l.readRemoteProducers(p) != nil {
-		p.Clear(l.segments[0].Base)
-	}
-	return p
-}
-
 // loadTxnChecksums reads the checksum file, if it exists. A damaged file is ignored, and replaced by the
 // next checkpoint that syncs a transaction index.
 func (l loader) loadTxnChecksums(end int64) {
-	sums, err := l.readTxnChecksums()
+	sums, err := readTxnChecksums(l.m.fs, l.path)
 	if err != nil {
 		if !vfs.IsNotExist(err) {
 			l.m.logger.Warn("checksums of transaction indexes cannot be read", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
@@ -157,8 +137,8 @@ func (l loader) loadTxnChecksums(end int64) {
 	l.noteTxnIndexes(bases, end) // also if the index itself is missing
 }
 
-func (l *Log) readTxnChecksums() ([]index.TxnChecksumLine, error) {
-	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.path, ondisk.TxnChecksumsFile), ondisk.MaxCheckpointBytes)
+func readTxnChecksums(fsys vfs.FS, dir string) ([]index.TxnChecksumLine, error) {
+	b, err := vfs.ReadFile(fsys, filepath.Join(dir, ondisk.TxnChecksumsFile), ondisk.MaxCheckpointBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +146,7 @@ func (l *Log) readTxnChecksums() ([]index.TxnChecksumLine, error) {
 }
 
 // writeTxnChecksums writes the file under a temporary name. appendMu is held.
-func (l *Log) writeTxnChecksums(work *checkpointWork) error {
+func (w *checkpointWork) writeTxnChecksums(l *Log) error {
 	var sums []index.TxnChecksumLine
 	for _, s := range l.segments {
 		if sum := s.Txns.Checksum(); sum.Known && sum.Bytes > 0 {
@@ -177,7 +157,7 @@ func (l *Log) writeTxnChecksums(work *checkpointWork) error {
 	if err := vfs.WriteFile(l.m.fs, path+ondisk.TmpSuffix, index.EncodeTxnChecksums(sums)); err != nil {
 		return err
 	}
-	work.replace(l, path, func() {
+	w.replace(l, path, func() {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
 		l.txnChecksumsStale = true
@@ -189,7 +169,7 @@ func (l *Log) writeTxnChecksums(work *checkpointWork) error {
 // offset, so it would make the index of a successor look damaged. That only costs a rebuild, so it is no error if space is lacking.
 // filesMu and appendMu are held.
 func (l *Log) dropTxnChecksums(old []*segment.Segment) error {
-	sums, _ := l.readTxnChecksums() // a load ignores an unusable file too
+	sums, _ := readTxnChecksums(l.m.fs, l.path) // a load ignores an unusable file too
 	kept := slices.DeleteFunc(slices.Clone(sums), func(t index.TxnChecksumLine) bool {
 		return old[0].Base <= t.Base && t.Base <= old[len(old)-1].Base
 	})

@@ -3,16 +3,12 @@ package engine
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"kserver/engine/index"
-	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
-	"kserver/engine/producer"
 	"kserver/engine/vfs"
-	"kserver/protocol/recordbatch"
 )
 
 // Sealed is a range of a segment that no longer changes, with what a reader or a new replica needs besides its batches.
@@ -47,11 +43,11 @@ func lastEpoch(epochs []EpochEntry) int32 {
 //
 // Errors: ErrOffsetMoved, ErrOffsetOutOfRange, ErrCorrupt, ErrStorage, ErrLogClosed.
 func (l *Log) OpenSealed(from int64) (*Sealed, error) {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return nil, err
 	}
 	truncations, segments := l.truncations(), l.segmentList()
-	s, err := l.openSegment(readArgs{offset: from, upTo: segments[len(segments)-1].Base}, l.epochs.list())
+	s, err := l.openSegment(logRead{log: l, offset: from, upTo: segments[len(segments)-1].Base}, l.epochs.list())
 	if s == nil {
 		return nil, err
 	}
@@ -67,9 +63,9 @@ const maxSegmentBytes = 1<<31 - 1
 
 // openSegment returns the batches from a.offset up to the end of their segment, or to a.upTo, without Aborted and Producers.
 // It returns nil if there are none.
-func (l *Log) openSegment(a readArgs, epochs []EpochEntry) (*Sealed, error) {
+func (l *Log) openSegment(a logRead, epochs []EpochEntry) (*Sealed, error) {
 	a.maxBytes, a.minOneBatch = maxSegmentBytes, true
-	info, err := l.read(a)
+	info, err := a.run()
 	if info.Range == nil {
 		return nil, err
 	}
@@ -111,7 +107,7 @@ func (l *Log) decidedEnd() int64 {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	highWatermark := l.highWatermark.Load()
-	return min(highWatermark, l.firstUnstable(highWatermark))
+	return min(highWatermark, l.unstable.first(highWatermark))
 }
 
 // syncForUpload syncs a relaxed log up to end. Otherwise a power failure could leave the bucket with records that the
@@ -145,41 +141,21 @@ func (l *Log) snapshotAt(segments []*segment.Segment, end int64) ([]byte, error)
 	p, replay, truncations := l.producersBefore(end), l.hadProducers(), l.cleanAborts.Load()
 	l.appendMu.Unlock()
 	if !replay || p.End >= end {
-		return l.withoutForeign(p).EncodeSnapshot(), nil
+		return l.tier.withoutForeign(p).EncodeSnapshot(), nil
 	}
 	if err := replayProducers(p, segments, end); err != nil {
 		return nil, err
 	}
-	snapshot := l.withoutForeign(p).EncodeSnapshot()
+	snapshot := l.tier.withoutForeign(p).EncodeSnapshot()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	// Keep the result, or the replay for each later segment would begin at the same offset.
-	if i, found := slices.BinarySearch(l.snapshots, end); !found && l.usableLocked() == nil && l.cleanAborts.Load() == truncations &&
+	if i, found := slices.BinarySearch(l.snapshots.offsets, end); !found && l.usableLocked() == nil && l.cleanAborts.Load() == truncations &&
 		end >= l.localStart() && l.segments[segment.IndexOf(l.segments, end)].Base == end {
-		l.snapshots = slices.Insert(l.snapshots, i, end)
-		_ = vfs.WriteFile(l.m.fs, l.snapshotPath(end), snapshot) // a missing or torn snapshot is skipped
+		l.snapshots.offsets = slices.Insert(l.snapshots.offsets, i, end)
+		_ = vfs.WriteFile(l.m.fs, snapshotPath(l.path, end), snapshot) // a missing or torn snapshot is skipped
 	}
 	return snapshot, nil
-}
-
-// replayProducers applies the batches of segments from p.End up to end.
-func replayProducers(p *producer.State, segments []*segment.Segment, end int64) error {
-	from, apply := p.End, applyTo(p)
-	if from >= end {
-		return nil
-	}
-	for _, s := range segments[segment.IndexOf(segments, from):] {
-		err := s.EachBatch(from, func(f vfs.File, at ondisk.BatchInfo, header recordbatch.Batch) error {
-			if at.BaseOffset >= end {
-				return nil
-			}
-			return apply(f, at, header)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // SetUploaded records that tiered storage has this log's records below end, so that local retention may
@@ -187,23 +163,8 @@ func replayProducers(p *producer.State, segments []*segment.Segment, end int64) 
 func (l *Log) SetUploaded(end int64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	if end = min(end, l.highWatermark.Load()); end != l.uploaded() {
-		l.ensureTier().uploaded.Store(end)
-	}
-}
-
-// uploaded returns the offset below which tiered storage is known to have the records.
-func (l *Log) uploaded() int64 {
-	if t := l.tier.Load(); t != nil {
-		return t.uploaded.Load()
-	}
-	return 0
-}
-
-// lowerUploaded forgets the uploads from offset end on. viewMu is held.
-func (l *Log) lowerUploaded(end int64) {
-	if end < l.uploaded() {
-		l.tier.Load().uploaded.Store(end)
+	if end = min(end, l.highWatermark.Load()); end != l.tier.uploaded() {
+		l.tier.ensure().uploaded.Store(end)
 	}
 }
 
@@ -223,23 +184,4 @@ func (l *Log) Pending(from int64) (bytes int64, oldest time.Time) {
 		bytes += size
 	}
 	return bytes, oldest
-}
-
-// Seal rolls the active segment unless it is empty, so that its records can be uploaded.
-//
-// Errors: ErrStorage, with ErrDiskFull if there was no space; ErrLogClosed.
-func (l *Log) Seal() error {
-	if err := l.ensureLoaded(); err != nil {
-		return err
-	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if err := l.usableLocked(); err != nil || l.activeLocked().Size() == 0 {
-		return err
-	}
-	l.changed = true
-	if err := l.roll(l.logEnd.Load()); err != nil {
-		return l.dir().ChangeFailed(fmt.Errorf("roll of %s: %w", l.tp, err))
-	}
-	return nil
 }

@@ -30,22 +30,22 @@ type Validation struct {
 func (v *Validation) Done() bool { return v.cfg != nil }
 
 // validate is the first step of a leader's append, and takes no lock. It sets a.batches, to b or to a new buffer.
-func (l *Log) validate(a *leaderAppend, b []byte) (err error) {
+func (a *leaderAppend) validate(b []byte) (err error) {
 	if a.Origin != OriginClient {
 		a.batches, err = checkWholeBatches(b)
 		return err
 	}
-	now := l.nowMs()
+	now := a.log.nowMs()
 	if a.cfg.LogAppendTime {
 		a.info.LogAppendTime = now
 	}
 	if a.Validation != nil && a.Validation.cfg == a.cfg {
 		a.batches, a.valid = b, *a.Validation
-		rules := l.topicRules(a.cfg, now)
+		rules := topicRules(a.log.tp, a.cfg, now)
 		rules.Stamp(b, a.valid.maxTimestamp) // the failed append has restored the header
 		return nil
 	}
-	v, err := l.validateRecords(b, a.cfg, now, &a.AppendOptions)
+	v, err := a.validateRecords(b, now)
 	mayBeDuplicate := len(v.Batch) > 0 && v.Batch.HasProducerID() && isInvalid(err)
 	if err != nil && !mayBeDuplicate {
 		return err
@@ -97,18 +97,18 @@ func costly(b []byte, cfg *LogConfig, limit int64) bool {
 
 // validateRecords checks a client batch. The result may be a new buffer instead of b. With an error, there is
 // a result only if the error is the Inspector's.
-func (l *Log) validateRecords(b []byte, cfg *LogConfig, now int64, a *AppendOptions) (recordbatch.Validated, error) {
-	limit := maxDecompressed(len(b), cfg)
+func (a *leaderAppend) validateRecords(b []byte, now int64) (recordbatch.Validated, error) {
+	limit := maxDecompressed(len(b), a.cfg)
 	quick := a.MaxDecompressed > 0 && a.MaxDecompressed < limit
 	if quick {
 		limit = a.MaxDecompressed
-		if costly(b, cfg, limit) {
+		if costly(b, a.cfg, limit) {
 			return recordbatch.Validated{}, ErrCostly
 		}
 	}
 	o := validateOptions.Get().(*recordbatch.ValidateOptions)
 	defer validateOptions.Put(o)
-	*o = l.topicRules(cfg, now)
+	*o = topicRules(a.log.tp, a.cfg, now)
 	o.ProduceVersion, o.MaxDecompressed = a.ProduceVersion, limit
 	v, err := recordbatch.ValidateProduce(b, o)
 	if err == nil && a.Inspector != nil {
@@ -121,9 +121,9 @@ func (l *Log) validateRecords(b []byte, cfg *LogConfig, now int64, a *AppendOpti
 }
 
 // topicRules returns what the topic's settings require of a client batch at the time now (ms).
-func (l *Log) topicRules(cfg *LogConfig, now int64) recordbatch.ValidateOptions {
+func topicRules(tp TopicPartition, cfg *LogConfig, now int64) recordbatch.ValidateOptions {
 	return recordbatch.ValidateOptions{
-		Topic: l.tp.Topic, Partition: l.tp.Partition,
+		Topic: tp.Topic, Partition: tp.Partition,
 		MaxBatchBytes: cfg.MaxMessageBytes, MaxRecordBytes: cfg.MaxRecordBytes, MaxSegmentBytes: cfg.SegmentBytes,
 		NowMs: now, CheckTimestamps: true, BeforeMaxMs: cfg.BeforeMaxMs, AfterMaxMs: cfg.AfterMaxMs,
 		LogAppendTime: cfg.LogAppendTime, Compacted: cfg.Compact, HeaderOnly: cfg.HeaderOnly,
@@ -139,6 +139,6 @@ func (l *Log) ChecksHeaderOnly(b []byte) bool {
 		return false
 	}
 	batch, _, err := recordbatch.Next(b)
-	o := l.topicRules(cfg, l.nowMs())
+	o := topicRules(l.tp, cfg, l.nowMs())
 	return err == nil && o.SkipsRecords(batch)
 }

@@ -56,7 +56,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		return l.dir().Fail(fmt.Errorf("append to %s: %w", l.tp, err))
 	}
 	l.changed = true
-	l.unsnapshotted += int64(len(b))
+	l.snapshots.appended += int64(len(b))
 	l.viewMu.Lock()
 	l.publishAppend(s, b, start, sum)
 	l.viewMu.Unlock()
@@ -95,7 +95,7 @@ func (l *Log) publishAppend(s *segment.Segment, b checkedBatches, position int64
 	}
 	s.Publish(position + int64(len(b)))
 	l.commits.Wrote(s, position)
-	l.noteTransactions()
+	l.unstable.update(l.producers)
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), sum.last+1)
 }
 

@@ -72,7 +72,7 @@ func (f *futureLog) writeFailed(err error) error {
 // obsolete.
 func (f *futureLog) begin() error {
 	l := f.log
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return err
 	}
 	if err := l.createDir(); err != nil {

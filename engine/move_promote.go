@@ -83,7 +83,7 @@ func (f *futureLog) promoteAlone() error {
 func (f *futureLog) prepare() error {
 	l := f.log
 	for _, at := range f.copied.snapshots { // of an earlier attempt: the log may have been truncated since
-		if err := l.m.fs.Remove(filepath.Join(f.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix)); err != nil {
+		if err := l.m.fs.Remove(snapshotPath(f.path, at)); err != nil {
 			return f.writeFailed(err)
 		}
 	}
@@ -237,7 +237,7 @@ func (f *futureLog) renameSource() error {
 func (f *futureLog) copyRemote() (err error) {
 	l := f.log
 	var part *ondisk.RemotePart
-	if r := l.remote(); r != nil && !r.presumed {
+	if r := l.tier.remote(); r != nil && !r.presumed {
 		if part, err = ondisk.ReadRemotePart(l.m.fs, filepath.Join(f.from.Path, l.tp.String())); err != nil {
 			return l.readFailed(err)
 		}

@@ -32,7 +32,7 @@ func (l *Log) FilesFor(offset int64) FileNeed {
 	if !l.isLoaded() {
 		return ColdFiles
 	}
-	p, empty, err := l.findPositions(readArgs{offset: offset, upTo: math.MaxInt64})
+	p, empty, err := logRead{log: l, offset: offset, upTo: math.MaxInt64}.findPositions()
 	if empty || err != nil {
 		return NoFiles
 	}

@@ -45,7 +45,7 @@ func (b *pinBudget) yield() {
 			l.m.logger.Warn("giving up a backup, because it keeps deleted records on a nearly full disk",
 				"topic", l.tp.Topic, "partition", l.tp.Partition)
 			p.end(errPinYielded)
-			l.dir().deletions.After(0, l.freeOverdue)
+			l.dir().deletions.After(0, retention{l}.freeOverdue)
 		}
 	}
 }

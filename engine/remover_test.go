@@ -49,7 +49,7 @@ func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 	m = openManager(t, cfg)
 	defer m.Close()
 	l, _ = m.Log(tp)
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		t.Fatal(err)
 	}
 	m.Step()

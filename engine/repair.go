@@ -120,7 +120,7 @@ func (l *Log) syncAsClosed(old *OldCopy) error {
 	}
 	defer holdFiles(l)()
 	var work checkpointWork
-	c, err := l.prepareCheckpoint(true, &work)
+	c, err := work.add(l, true)
 	if err == nil {
 		err = work.finish(d)
 	}
@@ -182,7 +182,7 @@ func (m *LogManager) FinishRepair(l *Log, keep bool) error {
 		m.endRepair(l)
 		return nil
 	}
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return err
 	}
 	if err := l.syncAll(); err != nil {

@@ -81,7 +81,7 @@ func (m *LogManager) RunScrub() {
 
 // log verifies all segments of a log.
 func (s *scrubber) log(l *Log) {
-	if l.ensureLoaded() != nil {
+	if l.Load() != nil {
 		return
 	}
 	for _, seg := range l.segmentList() {
@@ -179,7 +179,7 @@ func (s *scrubber) pass(d *logDir) {
 		if !l.isLoaded() {
 			s.throttle.Wait(s.m.cfg.Clock, scrubLoadBytes, s.stopping)
 		}
-		if l.ensureLoaded() != nil {
+		if l.Load() != nil {
 			continue
 		}
 		for _, seg := range l.segmentList() {

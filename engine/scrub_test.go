@@ -82,7 +82,7 @@ func TestScrubSurvivesABadHeader(t *testing.T) {
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	defer m.Close()
 	l, _ := m.Log(testTP)
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		t.Fatal(err)
 	}
 	base := l.Segments()[0].BaseOffset

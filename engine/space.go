@@ -54,10 +54,8 @@ func (l *Log) RefuseIfFull(b []byte) error {
 	return nil
 }
 
-// DiskFull reports whether the log's directory was below its reserve at the last measurement.
-func (l *Log) DiskFull() bool { return l.dir().Full() }
-
-// DiskNearlyFull is DiskFull with a margin, in which space can be freed before producers are refused.
+// DiskNearlyFull reports whether the log's directory was below its reserve at the last measurement, or within the margin in
+// which space can be freed before producers are refused.
 func (l *Log) DiskNearlyFull() bool { return l.dir().NearlyFull() }
 
 // SpareBytes returns the free space above the reserve in the log's directory, as of the last check. It

@@ -69,9 +69,3 @@ func (l *Log) Responds() bool { return l.dir().Responds() }
 // RunOrDefer runs f, which may wait for the log's disk. If the directory is isolated and hangs, f completes in the
 // background, before any later call and before the log is deleted. f must not create, configure, fence or delete a log.
 func (l *Log) RunOrDefer(f func()) { _, _ = l.dir().ChangeOrDefer(func() error { f(); return nil }) }
-
-// writesBriefly reports whether an append may write as a brief holder of appendMu. Coordinators wait for such holders on the event
-// loops, so none may hang in their logs.
-func (l *Log) writesBriefly(o *AppendOptions) bool {
-	return !l.Isolated() || o.MayHang && l.spaceClass() == disk.ForRecords
-}

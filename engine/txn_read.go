@@ -58,7 +58,7 @@ func (r *Range) AbortedTxns(offset, upTo int64) ([]index.AbortedTxn, error) {
 //
 // Errors: ErrCorrupt, ErrStorage, ErrLogClosed.
 func (l *Log) AbortedTxns(from, upTo int64) ([]index.AbortedTxn, error) {
-	if err := l.ensureLoaded(); err != nil {
+	if err := l.Load(); err != nil {
 		return nil, err
 	}
 	txns, err := l.abortedTxns(from, upTo)
@@ -75,14 +75,14 @@ func (l *Log) AbortedTxns(from, upTo int64) ([]index.AbortedTxn, error) {
 func (l *Log) abortedTxns(from, upTo int64) (found []index.AbortedTxn, err error) {
 	for {
 		segments := l.segmentList()
-		found, err = l.abortedTxnsIn(segments, from, upTo)
+		found, err = abortedTxnsIn(segments, from, upTo)
 		if now := l.segmentList(); &now[0] == &segments[0] {
 			return found, err
 		}
 	}
 }
 
-func (l *Log) abortedTxnsIn(segments []*segment.Segment, from, upTo int64) (found []index.AbortedTxn, err error) {
+func abortedTxnsIn(segments []*segment.Segment, from, upTo int64) (found []index.AbortedTxn, err error) {
 	for _, s := range segments[segment.IndexOf(segments, from):] {
 		txns, err := s.Txns.Entries()
 		if err != nil {
