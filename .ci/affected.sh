@@ -37,16 +37,16 @@ declare -A step_paths=(
 	[migration]="$interop_paths
 ^(cluster/(adopt|configs|control|coordinator|disks|metadata|peer|publish|replica)|protocol|cmd/kserver/internal/migrate)/
 ^(cluster/(broker|compose|logs|node)\.go|cluster/api/(front|handlers)/|cmd/kserver/(adopt|migrate))
-^engine/(index/|producer/|internal/(ondisk|segment)/|clean_shutdown|leader_epoch|manager_open|log_load|.*recover)"
+^engine/(index/|producer/|internal/(ondisk/|segment/|partlog/(leader_epoch|load))|clean_shutdown|manager_open|.*recover)"
 	[link]="$interop_paths
 ^(cluster/(link|peer|transport)|engine/producer|internal/dialect|security/clientconfig)/
 ^(client|cluster|protocol)/(.*[/_])?(link|mirror)
-^engine/(log_load|.*recover)
+^engine/(internal/partlog/load|.*recover)
 $first_copy_paths"
 	[tiered]="$interop_paths
 ^(cluster/tier|engine/objstore|cmd/kserver/internal/restore)/
 ^(client|cluster|cmd/kserver|engine)/.*(tier|remote|restore|upload|recovery_point|retention)
-^(engine/(log_pin|log_start|range_outside)|cluster/(store_report|replica/(hold|open_txns)))
+^(engine/internal/partlog/(pins|start|range_outside)|cluster/(store_report|replica/(hold|open_txns)))
 $first_copy_paths"
 	[registry]="$interop_paths
 ^(schema|web/registry|interop/registry|cmd/kserver/internal/gate)/
@@ -56,7 +56,7 @@ $first_copy_paths"
 	[javascript]='^web/console/(browser|static)/'
 	# The tests of links with real brokers are in cmd/kserver.
 	[race-core]="^(engine|cluster/(replica|link))/|^$core_packages/[^/]*\.go\$"
-	[disks]='^(engine/(internal/disk/|vfs/os|space|placement|journal_replay)|cluster/control/(controller|elect|evidence|balancer)/|cmd/kserver/small_disks)'
+	[disks]='^(engine/(internal/(disk/|partlog/(disk|free_space))|vfs/os|space|placement|journal_replay)|cluster/control/(controller|elect|evidence|balancer)/|cmd/kserver/small_disks)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
 	[giouring]='^netio/'
 	[package]='^(release/(build\.sh|check\.sh|go\.|manual|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/protocol/recordbatch"
@@ -46,17 +47,17 @@ func TestAppendNoWait(t *testing.T) {
 		t.Errorf("%d records in %d segments, %d appends refused", l.LogEndOffset(), n, refused)
 	}
 
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{NoWait: true}); !errors.Is(err, ErrWouldBlock) {
-		t.Errorf("with the lock held: %v", err)
-	}
+	must(t, whileLocked(l, func() {
+		if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{NoWait: true}); !errors.Is(err, ErrWouldBlock) {
+			t.Errorf("with the lock held: %v", err)
+		}
+		if first := l.FirstOpenTxnOffset(); first != partlog.NoOffset { // a listener calls it with the lock held
+			t.Errorf("a transaction is open at offset %d", first)
+		}
+	}))
 	got := maps.Collect(m.BlockedAppends())
 	if rolls := int64(len(l.Segments()) - 1); got["roll"] != rolls || got["file"] != int64(refused)-rolls || got["lock"] != 1 {
 		t.Errorf("the reasons of %d refusals with %d rolls, and one for the lock: %v", refused, rolls, got)
-	}
-	if first := l.FirstOpenTxnOffset(); first != noOffset { // a listener calls it with the lock held
-		t.Errorf("a transaction is open at offset %d", first)
 	}
 }
 
@@ -105,9 +106,8 @@ func TestRepeatedAppendKeepsItsValidation(t *testing.T) {
 			o := AppendOptions{LeaderEpoch: l.LatestEpoch(), NoWait: true, Inspector: inspector, Validation: new(Validation)}
 			b := batchSpec{ts: createTime, pid: 1}.build(t)
 			b.SetMaxTimestamp(createTime - 1)
-			l.appendMu.Lock()
-			_, err := l.AppendAsLeader(b, o)
-			l.appendMu.Unlock()
+			var err error
+			must(t, whileLocked(l, func() { _, err = l.AppendAsLeader(b, o) }))
 			if !errors.Is(err, ErrWouldBlock) {
 				t.Fatalf("with the lock held: %v", err)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 )
@@ -42,16 +43,16 @@ func TestCheckpointHoldsUpNoOtherLog(t *testing.T) {
 				l.UpdateHighWatermark(1)
 				err = errors.Join(err, l.TruncateTo(1), l.SetLogStartOffset(1))
 			}
-			return errors.Join(err, m.Delete(logs[100].tp))
+			return errors.Join(err, m.Delete(logs[100].TopicPartition()))
 		})
 	})
 	must(t, m.Checkpoint())
 	after := openManager(t, Config{FS: mem.Crash(0), Stepped: true})
 	defer after.Close()
 	for _, l := range others {
-		l, _ = after.Log(l.tp)
+		l, _ = after.Log(l.TopicPartition())
 		if must(t, l.Load()); l.LogStartOffset() != 1 || l.LogEndOffset() != 1 {
-			t.Errorf("%s has the offsets %d to %d", l.tp, l.LogStartOffset(), l.LogEndOffset())
+			t.Errorf("%s has the offsets %d to %d", l.TopicPartition(), l.LogStartOffset(), l.LogEndOffset())
 		}
 	}
 }
@@ -94,7 +95,7 @@ func TestSlowCheckpointHoldsUpNoOtherWork(t *testing.T) {
 				t.Errorf("%s still takes space", path)
 			}
 		}
-		if m.dirs[1].checkpointed(logs[1].tp).RecoveryPoint == 0 {
+		if m.dirs[1].Checkpointed(logs[1].TopicPartition()).RecoveryPoint == 0 {
 			t.Error("the other disk has no checkpoint")
 		}
 	})
@@ -106,7 +107,7 @@ func TestAppendsDoNotWaitForTheSyncsOfRetention(t *testing.T) {
 	defer m.Close()
 	cfg.RetentionBytes = 1
 	l := create(t, m, testTP, cfg)
-	for len(l.segmentList()) < 4 {
+	for len(segmentsOf(l)) < 4 {
 		appendBatch(t, l, batchSpec{})
 	}
 	m.Step()
@@ -116,18 +117,20 @@ func TestAppendsDoNotWaitForTheSyncsOfRetention(t *testing.T) {
 	var watch func()
 	watch = func() {
 		fsys.once(vfs.OpSyncDir, testTP.String(), func() {
-			free = append(free, l.appendMu.wasFree())
+			// An append at a wrong offset is rejected once it has the lock.
+			_, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1, NoWait: true, AtOffset: new(int64)})
+			free = append(free, errors.Is(err, ErrUnexpectedOffset))
 			watch()
 		})
 	}
 	watch()
-	if must(t, m.RunRetention()); len(l.segmentList()) != 1 || !slices.Equal(free, []bool{true, true, true}) {
-		t.Errorf("%d segments are left; appends were possible during the syncs: %v", len(l.segmentList()), free)
+	if must(t, m.RunRetention()); len(segmentsOf(l)) != 1 || !slices.Equal(free, []bool{true, true, true}) {
+		t.Errorf("%d segments are left; appends were possible during the syncs: %v", len(segmentsOf(l)), free)
 	}
 }
 
 func TestFirstRetentionCheckReachesAllIdleLogs(t *testing.T) {
-	const n = 2*backgroundLoads + 1
+	const n = 2*partlog.BackgroundLoads + 1
 	now := newManualClock()
 	cfg, expiring := Config{FS: vfs.NewMem(), Clock: now, Stepped: true, FirstRetentionDelay: 30 * time.Second}, testLogConfig()
 	m, _ := journaledLogsOf(t, cfg, n, 1)
@@ -158,7 +161,7 @@ func TestMoveHoldsUpNoOtherLog(t *testing.T) {
 	appendBatch(t, other, batchSpec{})
 	m.Step()
 	fsys.once(vfs.OpSync, ondisk.FutureDirSuffix+"/"+ondisk.PartitionMetadataFile, func() {
-		twice := slices.Repeat([]Truncation{{other.Unreplicated(), 0}}, 2) // as a leader's response may ask
+		twice := slices.Repeat([]Truncation{{By: other.Unreplicated()}}, 2) // as a leader's response may ask
 		finishes(t, "a truncation", func() error { return m.Truncate(twice)[other] })
 	})
 	must(t, m.MoveLog(l, "/b"))

@@ -57,7 +57,7 @@ func (d *logDir) provenEpoch() int64 {
 func (m *LogManager) SetBrokerEpoch(epoch int64) {
 	m.brokerEpoch.Store(epoch)
 	for _, d := range m.dirs {
-		d.upkeep.After(0, d.lossesReported)
+		d.Upkeep.After(0, d.lossesReported)
 	}
 }
 

@@ -48,6 +48,7 @@ func TestPreviousBrokerEpoch(t *testing.T) {
 func TestShutdownIsCleanWithoutRoomForASnapshot(t *testing.T) {
 	fsys := vfs.NewFault(vfs.NewMem(), vfs.Rule{Op: vfs.OpCreate, Glob: "*.snapshot", Err: syscall.ENOSPC})
 	m := openManager(t, Config{FS: fsys, Stepped: true})
-	appendBatch(t, create(t, m, testTP, DefaultLogConfig()), batchSpec{padBytes: 2 * maxUnsnapshotted})
+	const worthASnapshot = 8 << 10
+	appendBatch(t, create(t, m, testTP, DefaultLogConfig()), batchSpec{padBytes: worthASnapshot})
 	must(t, m.Close())
 }

@@ -8,22 +8,21 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
 
-// A cleaner thread would make simulations differ from run to run.
+// A cleaner thread would make simulations differ from run to run. synctest fails if a goroutine is left.
 func TestSteppedManagerStartsNoCleanerThread(t *testing.T) {
-	m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true})
-	if err := m.SetCleanerConfig(CleanerConfig{Threads: 2}); err != nil {
-		t.Fatal(err)
-	}
-	if n := len(m.cleaner.wakers); n > 0 {
-		t.Errorf("%d threads run", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true})
+		must(t, m.SetCleanerConfig(CleanerConfig{Threads: 2}))
+	})
 }
 
 // Without further records, max.compaction.lag.ms erases a value, and later its key. Then the cleaner leaves the log alone. The last
@@ -82,7 +81,7 @@ func TestReplacedSegmentsLeaveNoChecksum(t *testing.T) {
 		}
 		must(t, m.Checkpoint())
 		for i := range 3 { // a marker leaves the index when no batch of its transaction is left
-			l.expireProducers(math.MaxInt64)
+			partlog.ControlOf(l).ExpireProducers(math.MaxInt64)
 			must(t, replace(m, l))
 			appendKeyed(t, l, one(fmt.Sprint(i), strings.Repeat("v", 200)))
 			rollNow(t, l)
@@ -119,7 +118,7 @@ func TestRestartsDoNotPostponeErasure(t *testing.T) {
 	}
 }
 
-type lagging struct{ DurableFuncs }
+type lagging struct{ durableFuncs }
 
 func (lagging) FullyReplicated() bool { return false }
 
@@ -158,6 +157,7 @@ func TestErasedRecordsLeaveTheJournal(t *testing.T) {
 			return bytes.Contains(b, []byte("secret"))
 		})
 	}
+	const renewalInterval = time.Hour
 	for _, wait := range []time.Duration{0, renewalInterval} {
 		for _, value := range []string{"first", "secret", "last"} {
 			appendKeyed(t, l, one("k", value))
@@ -180,7 +180,7 @@ func TestErasedRecordsLeaveTheJournal(t *testing.T) {
 func TestRenewalKeepsTheJournalInUse(t *testing.T) {
 	fsys := &watchedFS{FS: vfs.NewMem()}
 	m, logs := manyJournaledLogs(t, fsys, 100, 1)
-	c := m.dirs[0].committer
+	c := m.dirs[0].Committer
 	before := c.Stats().Files
 	round := func() {
 		for _, l := range logs[:50] {

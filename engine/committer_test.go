@@ -62,7 +62,7 @@ func TestLargeRoundIsShared(t *testing.T) {
 	var notified atomic.Int32
 	together := make(chan struct{})
 	for _, l := range logs {
-		l.SetDurableListener(DurableFuncs{OnDurable: func() {
+		l.SetDurableListener(durableFuncs{OnDurable: func() {
 			if notified.Add(1) == threads {
 				close(together)
 			}
@@ -93,7 +93,7 @@ func TestSharedRoundFailsAsAWhole(t *testing.T) {
 		m.Step() // fails the logs
 		for _, l := range logs {
 			if l.DurableEndOffset() != end || !errors.Is(l.Err(), ErrStorage) {
-				t.Fatalf("%s: %s is durable up to %d, with error %v", glob, l.tp, l.DurableEndOffset(), l.Err())
+				t.Fatalf("%s: %s is durable up to %d, with error %v", glob, l.TopicPartition(), l.DurableEndOffset(), l.Err())
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func TestSharedRoundsBesideAppends(t *testing.T) {
 	defer after.Close()
 	for _, l := range after.Logs() {
 		if n := len(batches(t, readAll(t, l, 0))); n != appends {
-			t.Errorf("%s has %d batches", l.tp, n)
+			t.Errorf("%s has %d batches", l.TopicPartition(), n)
 		}
 	}
 	if n := len(after.Logs()); n != len(logs) {
@@ -142,7 +142,7 @@ func TestCheckpointsFollowTheDisk(t *testing.T) {
 		d, checkpoints := m.dirs[0], 0
 		d.queueCheckpoint = func() { checkpoints++ }
 		for i := range 80 {
-			d.appended(tc.mibPerSecond<<20/8, int64(i+1)*125)
+			d.Appended(tc.mibPerSecond<<20/8, int64(i+1)*125)
 		}
 		if err := m.Close(); err != nil || checkpoints != tc.want {
 			t.Errorf("%+v: %d checkpoints in ten seconds, %v", tc, checkpoints, err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/compact"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -243,15 +244,13 @@ func TestCompactionKeepsLeaderEpochs(t *testing.T) {
 		must(t, err)
 		m.Step()
 	}
-	l.appendMu.Lock()
-	must(t, l.roll(4))
-	l.appendMu.Unlock()
+	must(t, l.Seal())
 	l.UpdateHighWatermark(4)
 	must(t, m.RunCompaction())
 	after := openManager(t, Config{FS: mem.Kill(), Stepped: true})
 	defer after.Close()
 	l, _ = after.Log(testTP)
-	if n := len(batches(t, readAll(t, l, 0))); n != 3 || l.epochs.at(1) != 1 {
-		t.Errorf("%d batches are left, and the epochs are %v", n, l.epochs.list())
+	if n := len(batches(t, readAll(t, l, 0))); n != 3 || l.EpochForOffset(1) != 1 {
+		t.Errorf("%d batches are left, and the epochs are %v", n, partlog.ViewOf(l).Epochs())
 	}
 }

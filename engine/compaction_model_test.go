@@ -345,7 +345,7 @@ func (w *compactionWorld) verify() {
 	if err != nil {
 		w.fail("%v", err)
 	}
-	cleaned := w.l.dir().cleanedTo(testTP)
+	cleaned := dirOf(w.l).CleanedTo(testTP)
 	here := map[int64]bool{}
 	newest := map[string]int64{}
 	for _, r := range all {
@@ -363,7 +363,7 @@ func (w *compactionWorld) verify() {
 	}
 	w.verifyTombstones(here, cleaned)
 	w.verifySearch(all)
-	segments := w.l.segmentList()
+	segments := segmentsOf(w.l)
 	for i, s := range segments[:len(segments)-1] {
 		end, _, err := s.Contiguous()
 		if err != nil || end != segments[i+1].Base {

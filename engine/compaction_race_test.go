@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/compact"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/testkit/sweep"
@@ -40,7 +41,7 @@ func TestCompactionRaces(t *testing.T) {
 		})
 	}
 	loop(func(i int) error { // compact by hand: the cleaner threads stall on a manual clock
-		if err := m.RunCompaction(); err != nil && !errors.Is(err, errCleaningAborted) && !errors.Is(err, segment.ErrGone) {
+		if err := m.RunCompaction(); err != nil && !errors.Is(err, partlog.ErrCleaningAborted) && !errors.Is(err, segment.ErrGone) {
 			return err
 		}
 		return nil
@@ -153,7 +154,7 @@ func TestCompactionAborts(t *testing.T) {
 			appendKeyed(t, l, one("k0", "last"))
 			settle(t, l)
 			segments := len(l.Segments())
-			task, found := m.cleaner.pick()
+			task, found := m.cleaner.Pick()
 			if !found {
 				t.Fatal("nothing is due")
 			}
@@ -161,15 +162,14 @@ func TestCompactionAborts(t *testing.T) {
 				t.Fatal(err)
 			}
 			var w compact.Compactor
-			err := m.cleaner.clean(&w, task)
-			m.cleaner.done(task, err)
-			if !errors.Is(err, errCleaningAborted) && !errors.Is(err, ErrLogClosed) && !errors.Is(err, segment.ErrGone) {
+			err := m.cleaner.Clean(&w, task)
+			if !errors.Is(err, partlog.ErrCleaningAborted) && !errors.Is(err, ErrLogClosed) && !errors.Is(err, segment.ErrGone) {
 				t.Fatalf("cleaned: %v", err)
 			}
 			if s := m.CleanerStats(); s.Aborted != 1 || s.Uncleanable != 0 || s.InProgress != 0 {
 				t.Fatalf("%+v", s)
 			}
-			if at := l.dir().cleanedTo(testTP); at != 0 {
+			if at := dirOf(l).CleanedTo(testTP); at != 0 {
 				t.Fatalf("cleaned to %d", at)
 			}
 			if name == "policy" && len(l.Segments()) != segments {
@@ -229,12 +229,12 @@ func TestCompactionLags(t *testing.T) {
 	cfg.MaxCompactionLagMs, cfg.MinCompactionLagMs = 30_000, 20_000
 	l.SetConfig(cfg)
 	compactNow(t, m)
-	if n, at := m.CleanerStats().Cleanings, l.dir().cleanedTo(testTP); n != 1 || at != 1 {
+	if n, at := m.CleanerStats().Cleanings, dirOf(l).CleanedTo(testTP); n != 1 || at != 1 {
 		t.Fatalf("%d cleanings, up to %d", n, at)
 	}
 	clock.Advance(time.Minute)
 	compactNow(t, m)
-	if at := l.dir().cleanedTo(testTP); at != 2 {
+	if at := dirOf(l).CleanedTo(testTP); at != 2 {
 		t.Fatalf("up to %d", at)
 	}
 }

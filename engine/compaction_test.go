@@ -113,14 +113,7 @@ func settle(t testing.TB, l *Log) {
 func rollNow(t testing.TB, l *Log) {
 	t.Helper()
 	settle(t, l)
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if l.activeLocked().Size() == 0 {
-		return
-	}
-	if err := l.roll(l.logEnd.Load()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Seal())
 }
 
 func compactNow(t testing.TB, m *LogManager) {
@@ -183,7 +176,7 @@ func TestCompactionKeepsTheLastOfEachKey(t *testing.T) {
 	if got := dump(t, l); got != want {
 		t.Fatalf("got\n%swant\n%s", got, want)
 	}
-	if at := l.dir().cleanedTo(testTP); at != 9 {
+	if at := dirOf(l).CleanedTo(testTP); at != 9 {
 		t.Fatalf("cleaned to %d", at)
 	}
 	compactNow(t, m) // nothing is dirty
@@ -267,7 +260,7 @@ func TestCompactionGroupsSegments(t *testing.T) {
 		t.Fatalf("%d segments were %d", len(segments), before)
 	}
 	for i := range segments[:len(segments)-1] {
-		s := l.segmentList()[i]
+		s := segmentsOf(l)[i]
 		end, _, err := s.Contiguous()
 		if err != nil || end != segments[i+1].BaseOffset {
 			t.Fatalf("segment %d ends at %d, the next begins at %d: %v", s.Base, end, segments[i+1].BaseOffset, err)
@@ -304,7 +297,7 @@ func TestCompactionUncleanable(t *testing.T) {
 		appendKeyed(t, l, one(fmt.Sprintf("k%d", i%5), "value"))
 	}
 	rollNow(t, l)
-	s := l.segmentList()[1]
+	s := segmentsOf(l)[1]
 	f, err := mem.OpenReadWrite(s.Path(), false)
 	if err != nil {
 		t.Fatal(err)
@@ -313,7 +306,7 @@ func TestCompactionUncleanable(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := func() (all []byte) { // reads through the log stop at known damage
-		for _, s := range l.segmentList() {
+		for _, s := range segmentsOf(l) {
 			b, _ := vfs.ReadFile(mem, s.Path(), 1<<20)
 			all = append(all, b...)
 		}
@@ -354,7 +347,7 @@ func TestCompactionInRounds(t *testing.T) {
 	if s := m.CleanerStats(); s.Cleanings < 20 {
 		t.Fatalf("%+v", s)
 	}
-	if at := l.dir().cleanedTo(testTP); at != 600 {
+	if at := dirOf(l).CleanedTo(testTP); at != 600 {
 		t.Fatalf("cleaned to %d", at)
 	}
 }

@@ -30,7 +30,7 @@ func TestCostsPerLog(t *testing.T) {
 		m.Step()
 		must(t, m.Checkpoint())
 		write := func(epoch int32) {
-			batch := batchSpec{padBytes: batchBytes, ts: logs[0].nowMs() + logs[0].LogEndOffset()}.build(t)
+			batch := batchSpec{padBytes: batchBytes, ts: dirOf(logs[0]).m.env.NowMs() + logs[0].LogEndOffset()}.build(t)
 			for some := range slices.Chunk(logs, 100) {
 				for _, l := range some {
 					_, err := l.AppendAsLeader(slices.Clone(batch), AppendOptions{LeaderEpoch: epoch})

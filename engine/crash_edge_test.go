@@ -52,7 +52,7 @@ func TestCrashKeepsNoSecondSegmentAlone(t *testing.T) {
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
-	for len(l.segmentList()) < 3 {
+	for len(segmentsOf(l)) < 3 {
 		appendBatch(t, l, batchSpec{padBytes: 300})
 	}
 	for seed := range uint64(200) {

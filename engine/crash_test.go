@@ -54,7 +54,7 @@ type modelLog struct {
 
 // listen records the offsets that l reports durable.
 func (m *modelLog) listen(l *Log) {
-	l.SetDurableListener(DurableFuncs{OnDurable: func() {
+	l.SetDurableListener(durableFuncs{OnDurable: func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.durable = max(m.durable, l.DurableEndOffset())
@@ -257,8 +257,8 @@ func (w *world) step() {
 		return
 	}
 	for more := true; more; {
-		more = w.m.dirs[0].committer.Turn()
-		w.m.dirs[0].committer.Exclude()() // completes a round that is in flight
+		more = w.m.dirs[0].Committer.Turn()
+		w.m.dirs[0].Committer.Exclude()() // completes a round that is in flight
 	}
 }
 

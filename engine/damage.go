@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
+	"kserver/engine/internal/partlog"
 	"kserver/engine/internal/segment"
 )
 
@@ -46,12 +45,11 @@ const (
 	// damageCheckInterval is how often damage that was deleted is forgotten, and a failed write of
 	// damageFile is retried.
 	damageCheckInterval = 10 * time.Second
-	// readCheckBytes is how much of a log is verified after a read has failed.
-	readCheckBytes = 1 << 20
 )
 
-// damageRegister holds the manager's knowledge of damaged logs.
+// damageRegister holds the manager's knowledge of damaged logs. It implements partlog.DamageListener.
 type damageRegister struct {
+	m *LogManager
 	// mu is never held during I/O. It is taken after appendMu, and before viewMu.
 	mu        sync.Mutex
 	records   map[TopicPartition]*damageRecord
@@ -78,13 +76,13 @@ type finding struct {
 }
 
 // update calls change with the record of l, which it creates if needed.
-func (r *damageRegister) update(l *Log, change func(*damageRecord)) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	record := r.records[l.tp]
+func (g *damageRegister) update(l *Log, change func(*damageRecord)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	record := g.records[l.TopicPartition()]
 	if record == nil {
 		record = &damageRecord{log: l}
-		r.records[l.tp] = record
+		g.records[l.TopicPartition()] = record
 	}
 	change(record)
 }
@@ -94,13 +92,13 @@ func (r *damageRecord) setLog(l *Log) { r.log, r.findings, r.unverified, r.loadE
 
 // prune drops the findings whose records were deleted, by retention or by a truncation.
 func (r *damageRecord) prune() {
-	r.findings = slices.DeleteFunc(r.findings, func(f finding) bool { return r.log.segmentOf(f.offset) != f.segment })
+	r.findings = slices.DeleteFunc(r.findings, func(f finding) bool { return partlog.ViewOf(r.log).SegmentAt(f.offset) != f.segment })
 }
 
 // describe returns the state of the partition. ok is false if it is neither damaged nor being repaired.
 func (r *damageRecord) describe() (d Damage, ok bool) {
 	r.prune()
-	d = Damage{TopicPartition: r.log.tp, Offset: -1, Old: r.old, Repairs: r.repairs, LastRepair: r.lastRepair}
+	d = Damage{TopicPartition: r.log.TopicPartition(), Offset: -1, Old: r.old, Repairs: r.repairs, LastRepair: r.lastRepair}
 	if r.loadErr != nil {
 		d.Reason, d.Unusable = r.loadErr.Error(), true
 	} else if len(r.findings) > 0 {
@@ -137,12 +135,13 @@ func (m *LogManager) UnderRepair(tp TopicPartition) bool {
 	return ok
 }
 
-// noteDamage records that offset, in segment s, cannot be read. It returns false if that is known.
-func (l *Log) noteDamage(s *segment.Segment, offset int64, err error) (isNew bool) {
-	l.noteFinding(func(r *damageRecord) bool {
+// note records that offset, in segment s, cannot be read. It returns false if that is known.
+func (g *damageRegister) note(l *Log, s *segment.Segment, offset int64, err error) (isNew bool) {
+	g.add(l, func(r *damageRecord) bool {
 		r.prune()
 		at, known := slices.BinarySearchFunc(r.findings, offset, func(f finding, o int64) int { return cmp.Compare(f.offset, o) })
-		if isNew = !known && len(r.findings) < maxFindings; isNew {
+		isNew = !known && len(r.findings) < maxFindings
+		if isNew {
 			r.findings = slices.Insert(r.findings, at, finding{s, offset, err})
 		}
 		return isNew
@@ -150,29 +149,29 @@ func (l *Log) noteDamage(s *segment.Segment, offset int64, err error) (isNew boo
 	return isNew
 }
 
-// noteUnusable records that the log cannot be opened because it is damaged.
-func (l *Log) noteUnusable(err error) {
-	l.noteFinding(func(r *damageRecord) bool {
+// Unusable records that the log cannot be opened because it is damaged.
+func (g *damageRegister) Unusable(l *Log, err error) {
+	g.add(l, func(r *damageRecord) bool {
 		r.loadErr = err
 		return true
 	})
 }
 
-// noteFinding calls add with the log's record, unless the log was deleted or replaced. If add returns
+// add calls change with the log's record, unless the log was deleted or replaced. If change returns
 // true, the record is stored soon.
-func (l *Log) noteFinding(add func(*damageRecord) bool) {
+func (g *damageRegister) add(l *Log, change func(*damageRecord) bool) {
 	added := false
-	l.m.damage.update(l, func(r *damageRecord) {
-		if current, _ := l.m.Log(l.tp); current != l {
+	g.update(l, func(r *damageRecord) {
+		if !partlog.ViewOf(l).IsCurrent() {
 			return
 		}
 		if r.log != l {
 			r.setLog(l)
 		}
-		added = add(r)
+		added = change(r)
 	})
 	if added {
-		l.m.janitor.After(0, l.m.reviewDamage)
+		g.m.janitor.After(0, g.m.reviewDamage)
 	}
 }
 
@@ -181,8 +180,9 @@ func (m *LogManager) reviewDamage() {
 	changed := false
 	for _, d := range m.dirs {
 		differs, err := d.storeDamage()
-		if changed = changed || differs; !errors.Is(err, ErrDiskFull) { // the next review tries again
-			m.logBackgroundError(err)
+		changed = changed || differs
+		if !errors.Is(err, ErrDiskFull) { // the next review tries again
+			m.env.LogBackgroundError(err)
 		}
 	}
 	if changed && m.cfg.OnDamage != nil {
@@ -190,73 +190,41 @@ func (m *LogManager) reviewDamage() {
 	}
 }
 
-// RepeatsRead notes a read at offset, and reports whether it does not advance beyond the previous one. That
-// is a reason to call Verify. The answer may be wrong for reads that are billions of records apart.
-func (l *Log) RepeatsRead(offset int64) bool {
-	return int32(offset)-l.lastRead.Swap(int32(offset)) <= 0
-}
-
-// Verify checks about maxBytes of the log from offset on, in the background, and records the damage
-// that it finds. Call it when there is reason to doubt bytes that were sent unchecked. It does not
-// block, and does nothing while an earlier call for this log is pending.
-func (l *Log) Verify(offset int64, maxBytes int) {
-	r := &l.m.damage
-	r.mu.Lock()
-	pending := r.verifying[l]
-	r.verifying[l] = true
-	r.mu.Unlock()
+// Verify implements Log.Verify.
+func (g *damageRegister) Verify(l *Log, offset int64, maxBytes int) {
+	g.mu.Lock()
+	pending := g.verifying[l]
+	g.verifying[l] = true
+	g.mu.Unlock()
 	if pending {
 		return
 	}
-	l.dir().upkeep.After(0, func() {
-		l.verify(offset, maxBytes)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		delete(r.verifying, l)
+	dirOf(l).Upkeep.After(0, func() {
+		g.m.scrub.Check(l, offset, maxBytes)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		delete(g.verifying, l)
 	})
 }
 
-// suspect verifies the log after a read at offset has failed with err, if damage is a possible cause
-// and none is known in that segment. It does not block.
-func (l *Log) suspect(offset int64, maxBytes int, err error) {
-	if !suggestsDamage(err) {
-		return
-	}
-	s := l.segmentOf(offset)
-	l.m.damage.mu.Lock()
-	r := l.m.damage.records[l.tp]
+// ReadFailed verifies the log, unless damage is known in the segment of that offset.
+func (g *damageRegister) ReadFailed(l *Log, offset int64, maxBytes int) {
+	s := partlog.ViewOf(l).SegmentAt(offset)
+	g.mu.Lock()
+	r := g.records[l.TopicPartition()]
 	known := r != nil && slices.ContainsFunc(r.findings, func(f finding) bool { return f.segment == s })
-	l.m.damage.mu.Unlock()
+	g.mu.Unlock()
 	if !known {
-		l.Verify(offset, maxBytes)
+		g.Verify(l, offset, maxBytes)
 	}
 }
 
-// suggestsDamage reports whether a read error means invalid bytes or a bad sector.
-func suggestsDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, syscall.EIO) }
-
-// verify is the synchronous form of Verify.
-func (l *Log) verify(offset int64, maxBytes int) {
-	if l.Load() != nil || l.Err() != nil || l.dir().Offline() != nil {
-		return
-	}
-	truncations := l.truncations()
-	info, err := logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: math.MaxInt64, minOneBatch: true}.once()
-	if r := info.Range; r != nil {
-		defer r.Release()
-		checker := l.m.newChecker()
-		checker.keepCached = true
-		checker.scan(l, r.segment, r.offset, r.offset+int64(r.size), info.StartOffset, truncations)
-	}
-	s := l.segmentOf(offset)
-	if s != nil && suggestsDamage(err) && l.truncations() == truncations && l.noteDamage(s, offset, err) {
-		l.logDamage(s, offset, err)
+// RunScrub verifies all logs now, on the caller's goroutine and without a rate limit.
+func (m *LogManager) RunScrub() {
+	for _, l := range partlog.SortLogs(m.Logs()) {
+		m.scrub.CheckLog(l)
 	}
 }
 
-// logDamage counts and logs a new finding.
-func (l *Log) logDamage(s *segment.Segment, offset int64, err error, attrs ...any) {
-	l.m.scrub.damaged.Add(1)
-	attrs = append([]any{"topic", l.tp.Topic, "partition", l.tp.Partition, "offset", offset, "file", s.Path()}, attrs...)
-	l.m.logger.Error("damaged records", append(attrs, "err", err)...)
-}
+// ScrubStats returns the counters of the scrub.
+func (m *LogManager) ScrubStats() ScrubStats { return m.scrub.Stats() }

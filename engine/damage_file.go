@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 )
 
@@ -54,7 +55,7 @@ func (d *logDir) encodeDamage() []byte {
 	var file storedDamage
 	for _, tp := range slices.SortedFunc(maps.Keys(register.records), TopicPartition.Compare) {
 		r := register.records[tp]
-		if r.log.dir() != d {
+		if dirOf(r.log) != d {
 			continue
 		}
 		if _, current := r.describe(); !current && len(r.unverified) == 0 && now.Sub(r.lastRepair) > repairMemory {
@@ -122,10 +123,11 @@ func (d *logDir) readDamage() {
 		if stored.Unusable {
 			r.unverified = append(r.unverified, 0) // any offset makes the log load
 		}
-		if r.log, _ = d.m.Log(tp); stored.Old != nil {
+		r.log, _ = d.m.Log(tp)
+		if stored.Old != nil {
 			d.resumeRepair(tp, r, stored.Old)
 		}
-		if r.log != nil && r.log.dir() == d {
+		if r.log != nil && dirOf(r.log) == d {
 			d.m.damage.records[tp] = r
 		}
 	}
@@ -139,19 +141,19 @@ func (m *LogManager) verifyStored() {
 		logs = append(logs, r.log)
 	}
 	m.damage.mu.Unlock()
-	for _, l := range sortedLogs(logs) {
-		l.verifyKnown()
+	for _, l := range partlog.SortLogs(logs) {
+		m.verifyKnown(l)
 	}
 }
 
 // verifyKnown reads the log's unverified offsets. They stay unverified if the log cannot be loaded at the moment.
-func (l *Log) verifyKnown() {
+func (m *LogManager) verifyKnown(l *Log) {
 	var offsets []int64
-	l.m.damage.update(l, func(r *damageRecord) { offsets = r.unverified })
+	m.damage.update(l, func(r *damageRecord) { offsets = r.unverified })
 	for _, offset := range offsets {
-		l.verify(max(offset, l.LocalLogStartOffset()), readCheckBytes)
+		m.scrub.Check(l, max(offset, l.LocalLogStartOffset()), partlog.ReadCheckBytes)
 	}
-	if l.Loaded() && l.dir().Offline() == nil {
-		l.m.damage.update(l, func(r *damageRecord) { r.unverified = nil })
+	if l.Loaded() && !l.DirOffline() {
+		m.damage.update(l, func(r *damageRecord) { r.unverified = nil })
 	}
 }

@@ -7,13 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kserver/engine/internal/background"
 	"kserver/engine/internal/commit"
-	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/machine"
-	"kserver/pagecache"
 )
 
 // The files of a log directory that other packages read or write.
@@ -23,14 +21,12 @@ const (
 	MetaPropertiesFile = ondisk.MetaPropertiesFile
 )
 
-// logDir is one log directory: its lock, its committer and its checkpoints.
+// logDir is one log directory as the manager sees it: its lock, its identity, and which logs it has. It implements partlog.Owner.
 type logDir struct {
-	*disk.Dir
+	*partlog.Dir
 	m                 *LogManager
 	lock, journalLock io.Closer
 	meta              ondisk.MetaProperties
-	committer         *commit.Committer
-	device            *pagecache.Commits // see commit.Config.Device
 	// markedClean means that the last shutdown was clean. The logs need recovery if unclean is set, which a damaged
 	// checkpoint also does.
 	markedClean, unclean, damagedCheckpoint bool
@@ -49,65 +45,44 @@ type logDir struct {
 	arrived    []TopicPartition
 	duplicates []duplicateLog // found at startup; see ResolveDuplicates
 	cordoned   atomic.Bool
-	// truncatedFiles counts the files with truncatedSuffix.
-	truncatedFiles atomic.Int64
 
 	deleted      atomic.Int64 // see DirSpace
 	checkpointAt atomic.Int64 // the appended bytes when they last triggered a checkpoint
 	checkpointMs atomic.Int64 // the time of that
 	// queueCheckpoint coalesces, because a fast disk can take CheckpointBytes in less time than a checkpoint takes.
 	queueCheckpoint  func()
-	queueLogStarts   func()
 	queueLeaderNotes func()
 	retryLeaderNotes func()
-	renewJournal     func() // see journalRenewal
-	freeDescriptors  func() // see LogManager.freeDescriptors
 
-	// No directory waits for another. upkeep runs checkpoints and other syncs, which take long on a busy disk. deletions runs
-	// retention, which must go on meanwhile.
-	upkeep, deletions *background.Janitor
-
-	recoverer *recoverer
-	recovered atomic.Int64 // logs recovered since startup
 	// allRecovered is set once no log is waiting for recovery; see stillUnrecovered.
 	allRecovered atomic.Bool
 
 	damageMu     sync.Mutex // held while damageFile is written; taken before damageRegister.mu
 	storedDamage []byte     // its contents
 
-	checkpoints *ondisk.Checkpoints
-	arriving    map[TopicPartition]bool // logs with entries that are not in the directory yet; guarded by m.mu
+	arriving map[TopicPartition]bool // logs with entries that are not in the directory yet; guarded by m.mu
 }
 
 // newLogDir returns a logDir that is not opened yet.
 func newLogDir(m *LogManager, path string) *logDir {
 	d := &logDir{m: m, previousEpoch: -1, arriving: make(map[TopicPartition]bool)}
-	d.Dir = disk.New(&m.env, path, func() { d.committer.Wake() })
-	d.OnNearlyFull = m.pins.yield
-	d.checkpoints = ondisk.NewCheckpoints(m.fs, path)
-	d.upkeep, d.deletions = background.NewJanitor(d.Runner, d.Clock), background.NewJanitor(d.Runner, d.Clock)
-	d.queueCheckpoint = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })
-	d.queueLogStarts = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.writeRaisedStarts()) })
-	d.queueLeaderNotes = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.writeLeaderNotes()) })
-	d.retryLeaderNotes = d.upkeep.Coalesce(leaderNotesRetry, d.queueLeaderNotes)
-	d.renewJournal = d.journalRenewal()
-	d.freeDescriptors = d.upkeep.Coalesce(crowdedDelay, func() {
-		m.logBackgroundError(d.syncRelaxed(true, d.relaxedLogs()...))
-		m.pool.Trim()
-	})
+	d.Dir = partlog.NewDir(&m.env, path, d)
+	d.OnNearlyFull = m.pins.Yield
+	d.queueCheckpoint = d.Upkeep.Coalesce(0, func() { m.env.LogBackgroundError(d.Checkpoint(false, d.present)) })
+	d.queueLeaderNotes = d.Upkeep.Coalesce(0, func() { m.env.LogBackgroundError(d.writeLeaderNotes()) })
+	d.retryLeaderNotes = d.Upkeep.Coalesce(leaderNotesRetry, d.queueLeaderNotes)
 	d.losses.previous, d.losses.current, d.losses.passed = noList, noList, noList
 	cfg := &m.cfg
 	if cfg.Warm != nil {
-		d.device, _ = cfg.Warm.Commits(path) // an in-memory directory has no device
+		d.Device, _ = cfg.Warm.Commits(path) // an in-memory directory has no device
 	}
-	d.committer = commit.New(d.Dir, commit.Config{
-		Device: d.device, Uring: !cfg.DisableUring && cfg.FS == vfs.OS, SyncThreads: cfg.SyncThreads, Threads: cfg.commitThreadsFor,
+	d.Committer = commit.New(d.Dir.Dir, commit.Config{
+		Device: d.Device, Uring: !cfg.DisableUring && cfg.FS == vfs.OS, SyncThreads: cfg.SyncThreads, Threads: cfg.commitThreadsFor,
 		AlwaysOverlap: cfg.SlowDevice != nil, Traffic: d.traffic(), MixRounds: cfg.mixRounds, OnFailed: d.failLogs,
 		JournalBytes: cfg.JournalBytes, JournalFiles: cfg.journalFiles, JournalAfter: cfg.journalAfter,
 		Crowded:    d.journalCrowded,
 		JournalDir: d.journalDir(), JournalPlace: d.journalPlace, NewID: cfg.newUUID,
 	})
-	d.recoverer = &recoverer{d: d, pass: d.Runner.NewGroup()}
 	return d
 }
 
@@ -147,63 +122,66 @@ func (d *logDir) start() {
 	d.started = true
 	d.watchForStalls()
 	d.reportHiddenLimits()
-	d.committer.Start()
-	d.recoverer.start()
+	d.Committer.Start()
+	d.Recoverer.Start(d.m.cfg.RecoveryThreads)
 	var makeRoom func()
 	if d == d.m.metadataDir() {
 		makeRoom = d.makeRoom
 	}
 	d.Start(makeRoom)
-	d.upkeep.Every(d.m.cfg.CheckpointInterval, func() { d.m.logBackgroundError(d.flushAndCheckpoint()) })
-	d.upkeep.Every(damageCheckInterval, d.recountTruncated)
-	d.upkeep.Every(d.m.cfg.ProducerIDExpirationCheckInterval, d.expireProducers)
-	d.upkeep.Start()
-	d.deletions.After(d.m.cfg.FirstRetentionDelay, d.retainPeriodically)
-	d.deletions.Start()
+	d.Upkeep.Every(d.m.cfg.CheckpointInterval, func() { d.m.env.LogBackgroundError(d.flushAndCheckpoint()) })
+	d.Upkeep.Every(damageCheckInterval, d.RecountTruncated)
+	d.Upkeep.Every(d.m.cfg.ProducerIDExpirationCheckInterval, d.expireProducers)
+	d.Upkeep.Start()
+	d.Deletions.After(d.m.cfg.FirstRetentionDelay, d.retainPeriodically)
+	d.Deletions.Start()
 }
 
 // stop ends all background work but the commits and the probes.
 func (d *logDir) stop() {
-	d.recoverer.stop()
-	d.upkeep.Stop()
-	d.deletions.Stop()
+	d.Recoverer.Stop()
+	d.Upkeep.Stop()
+	d.Deletions.Stop()
 	d.Stop()
 }
 
 // failLogs passes the directory's failure on.
 func (d *logDir) failLogs(err error) {
-	for _, l := range sortedLogs(d.logs()) {
-		l.fail(err)
+	for _, l := range partlog.SortLogs(d.Logs()) {
+		partlog.ControlOf(l).Fail(err)
 	}
 	if onOffline := d.m.cfg.OnOffline; onOffline != nil && d.started {
 		onOffline(d.Path, err)
 	}
 }
 
-// logs lists the directory's logs.
-func (d *logDir) logs() []*Log {
+// Logs lists the directory's logs.
+func (d *logDir) Logs() []*Log {
 	d.m.mu.RLock()
 	defer d.m.mu.RUnlock()
 	var logs []*Log
 	for _, l := range d.m.logs {
-		if l.dir() == d {
+		if partlog.ViewOf(l).Home() == d.Dir {
 			logs = append(logs, l)
 		}
 	}
 	return logs
 }
 
-// sortedLogs sorts logs by name in place, so that work on all logs runs in a deterministic order.
-func sortedLogs(logs []*Log) []*Log {
-	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
-	return logs
+// Current implements partlog.Owner.
+func (d *logDir) Current(tp TopicPartition) *Log {
+	l, _ := d.m.Log(tp)
+	return l
 }
+
+// dirOf returns the directory of a log.
+func dirOf(l *Log) *logDir { return partlog.ViewOf(l).Home().Owner.(*logDir) }
 
 // checkpointPause spaces the checkpoints of a fast disk, because each syncs files of all busy logs. Such a disk also recovers faster.
 const checkpointPause = 2 * time.Second
 
-// appended counts written bytes and triggers a checkpoint when one is due.
-func (d *logDir) appended(n int, nowMs int64) {
+// Appended counts written bytes and triggers a checkpoint when one is due.
+func (d *logDir) Appended(n int, nowMs int64) {
 	written := d.Wrote(n)
 	due := (written - d.checkpointAt.Load()) / d.m.cfg.CheckpointBytes
 	if due > 0 && (due >= int64(d.m.cfg.scale) || nowMs-d.checkpointMs.Load() >= checkpointPause.Milliseconds()) {
@@ -211,4 +189,25 @@ func (d *logDir) appended(n int, nowMs int64) {
 		d.checkpointAt.Store(written)
 		d.queueCheckpoint()
 	}
+}
+
+// unrecovered counts the logs of the directory that have to be recovered before they can be used.
+func (d *logDir) unrecovered() (n int) {
+	for _, l := range d.Logs() {
+		if partlog.ViewOf(l).NeedsRecovery() {
+			n++
+		}
+	}
+	return n
+}
+
+// stillUnrecovered is a cheaper form of unrecovered, for frequent callers: once the count reaches 0,
+// it stops scanning the logs. It may miss a stray log that is restored at that moment.
+func (d *logDir) stillUnrecovered() int {
+	if d.allRecovered.Load() {
+		return 0
+	}
+	n := d.unrecovered()
+	d.allRecovered.Store(n == 0)
+	return n
 }

@@ -1,29 +1,13 @@
 package engine
 
-import "errors"
+import (
+	"errors"
 
-// backgroundLoads limits how many unused logs one retention pass or one cleaner scan may load. Loading
-// thousands at once would delay client I/O, and the work on the logs that are in use.
-const backgroundLoads = 500
-
-// loadForBackground loads the log for a background pass and reports whether it is usable. left is the
-// pass's remaining budget of loads. An unrecovered log is left to the recoverer.
-func (l *Log) loadForBackground(left *int) bool {
-	if !l.isLoaded() {
-		if *left == 0 || l.loadState() == unrecovered && !l.dir().recoverer.finished.Load() || l.load() != nil {
-			return false
-		}
-		*left--
-	}
-	// Retention and compaction stop at the high watermark, and after a crash that of the checkpoint is old.
-	if listener, ok := l.currentListener().(LazyListener); ok {
-		return listener.Activate() == nil
-	}
-	return true
-}
+	"kserver/engine/internal/partlog"
+)
 
 // RunRetention deletes the segments that exceed their topic's retention settings. Each call loads at
-// most backgroundLoads logs of each directory that have not been used since startup.
+// most partlog.BackgroundLoads logs of each directory that have not been used since startup.
 func (m *LogManager) RunRetention() (err error) {
 	for _, d := range m.dirs {
 		_, failed := d.retain()
@@ -35,12 +19,12 @@ func (m *LogManager) RunRetention() (err error) {
 // retain is RunRetention for one directory. more means that it may have left out logs that are not loaded.
 func (d *logDir) retain() (more bool, _ error) {
 	var errs []error
-	loads := backgroundLoads
-	for _, l := range sortedLogs(d.logs()) {
-		if d.Offline() != nil || !l.loadForBackground(&loads) {
+	loads := partlog.BackgroundLoads
+	for _, l := range partlog.SortLogs(d.Logs()) {
+		if d.Offline() != nil || !partlog.ViewOf(l).LoadForBackground(&loads) {
 			continue
 		}
-		if err := (retention{l}).apply(); err != nil && !errors.Is(err, ErrLogClosed) {
+		if err := partlog.ControlOf(l).ApplyRetention(); err != nil && !errors.Is(err, ErrLogClosed) {
 			errs = append(errs, err)
 		}
 	}
@@ -51,8 +35,9 @@ func (d *logDir) retain() (more bool, _ error) {
 func (d *logDir) retainPeriodically() {
 	began, pause := d.Clock.Now(), d.m.cfg.RetentionCheckInterval
 	more, err := d.retain()
-	if d.m.logBackgroundError(err); more {
+	d.m.env.LogBackgroundError(err)
+	if more {
 		pause = min(pause, d.Clock.Now().Sub(began))
 	}
-	d.deletions.After(pause, d.retainPeriodically)
+	d.Deletions.After(pause, d.retainPeriodically)
 }

@@ -7,6 +7,7 @@
 // (pagecache), and the layers in DESIGN.md. Package inspect reads a log
 // directory without a LogManager. The engine knows nothing about requests, connections, topic
 // metadata, replication or groups. Callers authorize appends and reads, and set the high watermark.
+// Log is defined, and its methods are documented, in engine/internal/partlog.
 //
 //	append:  bytes -> ValidateProduce -> [append lock] producer checks, offsets, one write, indexes
 //	                                  -> committer round -> DurableListener

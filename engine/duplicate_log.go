@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 )
 
 // A topic may be deleted and created again while a log directory is offline or hangs. When that directory is back, a
@@ -22,23 +23,24 @@ type duplicateLog struct {
 // noteDuplicate is called at startup for a directory that has the name of first. It fails if a log has
 // segments but no topic id. An unused log may lose its id in a crash, because nothing has synced it.
 func (d *logDir) noteDuplicate(first *Log) error {
+	tp := first.TopicPartition()
 	firstID, firstKnown := first.TopicID()
-	id, known, _ := ondisk.ReadTopicID(d.FS, filepath.Join(d.Path, first.tp.String()))
+	id, known, _ := ondisk.ReadTopicID(d.FS, filepath.Join(d.Path, tp.String()))
 	unused := func(d *logDir) bool {
-		files, err := ondisk.ListLogFiles(d.FS, filepath.Join(d.Path, first.tp.String()))
+		files, err := ondisk.ListLogFiles(d.FS, filepath.Join(d.Path, tp.String()))
 		return err == nil && len(files.Bases) == 0
 	}
-	if (!firstKnown && !unused(first.dir())) || (!known && !unused(d)) {
+	if (!firstKnown && !unused(dirOf(first))) || (!known && !unused(d)) {
 		return d.ambiguous(first)
 	}
-	d.duplicates = append(d.duplicates, duplicateLog{first.tp, id, known && id == firstID})
-	d.setArriving(first.tp, true) // keeps its checkpoint entries
+	d.duplicates = append(d.duplicates, duplicateLog{tp, id, known && id == firstID})
+	d.setArriving(tp, true) // keeps its checkpoint entries
 	return nil
 }
 
 func (d *logDir) ambiguous(first *Log) error {
 	return fmt.Errorf("engine: %s is in both %s and %s: compare the copies with kserver inspect and move one of them away",
-		first.tp, first.dir().Path, d.Path)
+		first.TopicPartition(), dirOf(first).Path, d.Path)
 }
 
 // checkUnique fails if startup has found a name twice.
@@ -64,7 +66,7 @@ func (m *LogManager) ResolveDuplicates(
 			dup := d.duplicates[0]
 			keep := current(dup.tp.Topic, dup.id)
 			if first, _ := m.Log(dup.tp); dup.sameTopic {
-				here, there := d.meta.DirectoryID, first.dir().meta.DirectoryID
+				here, there := d.meta.DirectoryID, dirOf(first).meta.DirectoryID
 				if keep = replaced(dup.tp, there, here); !keep && !replaced(dup.tp, here, there) {
 					return d.ambiguous(first)
 				}
@@ -73,7 +75,7 @@ func (m *LogManager) ResolveDuplicates(
 				return err
 			}
 			if err := d.forgetArrival(dup.tp); err != nil {
-				m.logBackgroundError(err) // the next checkpoint drops the entries
+				m.env.LogBackgroundError(err) // the next checkpoint drops the entries
 			}
 		}
 	}
@@ -86,7 +88,8 @@ func (d *logDir) resolve(tp TopicPartition, keep bool) error {
 	name := ondisk.RetiredDirName(tp, m.cfg.newUUID(), ondisk.StrayDirSuffix)
 	if keep {
 		first, _ := m.Log(tp)
-		if loser = first.dir(); first.retireAs(name) != nil && loser.Offline() == nil {
+		loser = dirOf(first)
+		if m.retireAs(first, name) != nil && loser.Offline() == nil {
 			return fmt.Errorf("%w: %s", ErrLogClosed, tp)
 		}
 		m.forgetDamage(tp, false)
@@ -94,7 +97,7 @@ func (d *logDir) resolve(tp TopicPartition, keep bool) error {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
 	if keep {
-		d.admit(tp, nil, foundLogConfig(), originBroughtBack)
+		d.admit(tp, nil, partlog.FoundLogConfig(), partlog.FoundUnclean)
 	} else if err := m.fs.Rename(filepath.Join(d.Path, tp.String()), filepath.Join(d.Path, name)); err != nil {
 		return d.ChangeFailed(fmt.Errorf("rename %s: %w", tp, err))
 	} else if err := d.SyncNames(); err != nil {

@@ -87,7 +87,7 @@ func TestUnsyncedSegmentsCannotStarveTheirCommit(t *testing.T) {
 	}
 	for _, l := range logs {
 		if l.DurableEndOffset() != 1 {
-			t.Errorf("%s is durable up to %d, want 1", l.tp, l.DurableEndOffset())
+			t.Errorf("%s is durable up to %d, want 1", l.TopicPartition(), l.DurableEndOffset())
 		}
 	}
 	must(t, m.Close())
@@ -117,7 +117,7 @@ func TestEveryWriterRespectsTheReserve(t *testing.T) {
 			_, err = c.log.AppendAsFollower(b, 1)
 		}
 		if free, _, _ := mem.FreeBytes("/"); !errors.Is(err, ErrDiskFull) || free < c.floor-2*batchBytes || free > c.floor+2*batchBytes {
-			t.Errorf("the follower of %s stops with %d bytes free, want about %d: %v", c.log.tp, free, c.floor, err)
+			t.Errorf("the follower of %s stops with %d bytes free, want about %d: %v", c.log.TopicPartition(), free, c.floor, err)
 		}
 	}
 	must(t, m.Delete(testTP))
@@ -157,7 +157,7 @@ func TestFullDiskMakesRoomForMetadata(t *testing.T) {
 		if _, err := metadata.AppendAsLeader(batchSpec{}.build(t), AppendOptions{Origin: OriginCoordinator}); err != nil {
 			t.Errorf("ballast %v: %v", ballast, err)
 		}
-		if indexed := indexEntries(t, l.activeLocked()) > 0; indexed != ballast {
+		if indexed := indexEntries(t, activeSegment(l)) > 0; indexed != ballast {
 			t.Errorf("ballast %v: the index is kept: %v", ballast, indexed)
 		}
 		if got := batches(t, readAll(t, l, 500)); len(got) != 500 {
@@ -249,9 +249,9 @@ func TestTruncationKeepsItsNewSegmentOpen(t *testing.T) {
 	m.Step()
 	fsys.before = func() {
 		for range 8 {
-			m.pool.Shrink()
+			m.env.Pool.Shrink()
 		}
-		s := l.segmentList()[0]
+		s := segmentsOf(l)[0]
 		_, err := s.Acquire()
 		must(t, err)
 		s.Release()

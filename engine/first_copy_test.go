@@ -31,7 +31,7 @@ func TestFirstCopyMark(t *testing.T) {
 	_, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 9})
 	waitDurable(t, l, 1)
 	check(err, Completeness{State: Copying, Epoch: 8, LedSince: true})
-	check(vfs.ReplaceFileDurably(mem, l.path, l.path+"/"+ondisk.FirstCopyFile, []byte("x")), Completeness{State: MaybeShort})
+	check(vfs.ReplaceFileDurably(mem, pathOf(l), pathOf(l)+"/"+ondisk.FirstCopyFile, []byte("x")), Completeness{State: MaybeShort})
 	check(l.Unreplicated().EndFirstCopy(), Completeness{State: Complete})
 	check(l.Unreplicated().MarkMaybeShort(), Completeness{State: MaybeShort})
 }

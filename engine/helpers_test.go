@@ -5,12 +5,14 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/internal/segment"
 	"kserver/engine/journal"
 	"kserver/protocol/recordbatch"
@@ -216,4 +218,37 @@ func indexEntries(t testing.TB, s *segment.Segment) int {
 	bytes, _, err := s.IndexBytes()
 	must(t, err)
 	return int(bytes / index.OffsetEntryBytes)
+}
+
+// durableFuncs adapts two functions to a DurableListener; either may be nil.
+type durableFuncs struct {
+	OnDurable func()
+	OnFailed  func(err error)
+}
+
+// Durable implements DurableListener.
+func (f durableFuncs) Durable() {
+	if f.OnDurable != nil {
+		f.OnDurable()
+	}
+}
+
+// Failed implements DurableListener.
+func (f durableFuncs) Failed(err error) {
+	if f.OnFailed != nil {
+		f.OnFailed(err)
+	}
+}
+
+func segmentsOf(l *Log) []*segment.Segment { return partlog.ViewOf(l).SegmentList() }
+
+func activeSegment(l *Log) *segment.Segment { return segmentsOf(l)[len(segmentsOf(l))-1] }
+
+// pathOf returns the directory of a log's files.
+func pathOf(l *Log) string { return filepath.Join(l.Dir(), l.TopicPartition().String()) }
+
+// whileLocked calls f while the log's append lock has a holder that may wait for the disk.
+func whileLocked(l *Log, f func()) error {
+	_, err := partlog.MovingOf(l).WhileStopped(func(partlog.CopyState) error { f(); return nil })
+	return err
 }

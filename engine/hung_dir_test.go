@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/disk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 )
@@ -97,8 +98,8 @@ func (h *hungDir) write(l *Log) (offset int64) {
 func (h *hungDir) recreate(old *Log, id [16]byte) (l *Log) {
 	var deleted, created error
 	h.do(func() {
-		deleted = h.m.Delete(old.tp)
-		l, created = h.m.Create(old.tp, id, DefaultLogConfig())
+		deleted = h.m.Delete(old.TopicPartition())
+		l, created = h.m.Create(old.TopicPartition(), id, DefaultLogConfig())
 	})
 	if err := errors.Join(deleted, created); err != nil {
 		h.t.Fatal(err)
@@ -140,10 +141,10 @@ func TestHungDirNewTopicOfTheSameName(t *testing.T) {
 			}
 			disks := []*vfs.Mem{h.Crash(1), h.Kill()}
 			h.thaw()
-			if _, err := h.Stat("/b/" + l.tp.String()); !vfs.IsNotExist(err) {
+			if _, err := h.Stat("/b/" + l.TopicPartition().String()); !vfs.IsNotExist(err) {
 				t.Errorf("the old directory is still there: %v", err)
 			}
-			if listed, _ := h.m.Log(l.tp); listed != l {
+			if listed, _ := h.m.Log(l.TopicPartition()); listed != l {
 				t.Error("the deferred deletion has dropped the new log")
 			}
 			for i, fsys := range append(disks, h.Crash(2)) {
@@ -151,7 +152,7 @@ func TestHungDirNewTopicOfTheSameName(t *testing.T) {
 				if err := m.ResolveDuplicates(func(_ string, found [16]byte) bool { return found == id }, nil); err != nil {
 					t.Fatal(err)
 				}
-				if back, _ := m.Reopen(l.tp, id, DefaultLogConfig()); back.Err() != nil || back.LogEndOffset() != l.LogEndOffset() {
+				if back, _ := m.Reopen(l.TopicPartition(), id, DefaultLogConfig()); back.Err() != nil || back.LogEndOffset() != l.LogEndOffset() {
 					t.Errorf("after crash %d, the log ends at %d: %v", i, back.LogEndOffset(), back.Err())
 				}
 			}
@@ -193,7 +194,7 @@ func TestHungDirFence(t *testing.T) {
 	h := newHungDir(t)
 	h.log.Follow(1)
 	writing := make(chan struct{})
-	go func() { _ = h.log.AsFollower(1).locked(func() error { close(writing); h.wait("/b"); return nil }) }()
+	go func() { _ = whileLocked(h.log, func() { close(writing); h.wait("/b") }) }()
 	<-writing
 	h.do(func() { h.log.Lead(2) })
 	if !h.log.FencePending() {
@@ -214,7 +215,7 @@ func TestDeletionIsRetriedWithoutSpace(t *testing.T) {
 	defer m.Close()
 	pass := func() {
 		for range 3 {
-			now.Advance(disk.SpaceCheckInterval + msDuration(DefaultLogConfig().FileDeleteDelayMs))
+			now.Advance(disk.SpaceCheckInterval + partlog.MsDuration(DefaultLogConfig().FileDeleteDelayMs))
 			m.Step()
 		}
 	}

@@ -49,7 +49,7 @@ func (w *world) journalWorkload() error {
 		case 14, 24:
 			steps = append(steps, func() error { return w.delete(tps[2]) }, func() error { return w.create(tps[2]) })
 		case 7:
-			steps = append(steps, func() error { w.m.dirs[0].committer.Renew(); return w.m.dirs[0].Offline() })
+			steps = append(steps, func() error { w.m.dirs[0].Committer.Renew(); return w.m.dirs[0].Offline() })
 		case 17:
 			steps = append(steps, func() error { return w.m.Checkpoint() })
 		case 22:

@@ -40,7 +40,7 @@ func TestFrameAfterAFailedOneIsNotAnchored(t *testing.T) {
 	}
 	after := openManager(t, Config{FS: mem.Crash(0), Stepped: true})
 	defer after.Close()
-	if l, _ := after.Log(logs[0].tp); len(batches(t, readAll(t, l, 0))) < 8 {
+	if l, _ := after.Log(logs[0].TopicPartition()); len(batches(t, readAll(t, l, 0))) < 8 {
 		t.Error("acknowledged records are lost")
 	}
 }
@@ -60,7 +60,7 @@ func TestDamagedAnchorBlock(t *testing.T) {
 		b[block*journal.BlockBytes+30] ^= 1
 		must(t, vfs.WriteFile(disk, path, b))
 		after := openManager(t, Config{FS: disk, Stepped: true})
-		if l, _ := after.Log(logs[0].tp); !bytes.Equal(readAll(t, l, 0), readAll(t, logs[0], 0)) {
+		if l, _ := after.Log(logs[0].TopicPartition()); !bytes.Equal(readAll(t, l, 0), readAll(t, logs[0], 0)) {
 			t.Errorf("block %d: the log has changed", block)
 		}
 		must(t, after.Close())

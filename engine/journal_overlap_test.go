@@ -81,7 +81,7 @@ func (d *slowDevice) beginRounds(t testing.TB, logs []*Log, n int) {
 			appendBatch(t, l, batchSpec{value: "overlapped"})
 		}
 		before := len(d.held)
-		if logs[0].dir().committer.Turn(); len(d.held) == before {
+		if dirOf(logs[0]).Committer.Turn(); len(d.held) == before {
 			t.Fatal("the round cannot be overlapped")
 		}
 	}
@@ -191,8 +191,8 @@ func TestSlowDeviceOverlapsFrames(t *testing.T) {
 	after := openManager(t, Config{FS: mem.Crash(0), Stepped: true})
 	defer after.Close()
 	for i, l := range logs {
-		if found, ok := after.Log(l.tp); !ok || int64(len(batches(t, readAll(t, found, 0)))) < acked[i] {
-			t.Errorf("%s has lost records below %d", l.tp, acked[i])
+		if found, ok := after.Log(l.TopicPartition()); !ok || int64(len(batches(t, readAll(t, found, 0)))) < acked[i] {
+			t.Errorf("%s has lost records below %d", l.TopicPartition(), acked[i])
 		}
 	}
 }
@@ -208,7 +208,7 @@ func TestLargeRoundsStayInTheJournal(t *testing.T) {
 			appendBatch(t, l, batchSpec{padBytes: 2 << 10})
 		}
 		before := m.Dirs()[0].Commits
-		m.dirs[0].committer.Turn() // without the keeper
+		m.dirs[0].Committer.Turn() // without the keeper
 		now := m.Dirs()[0].Commits
 		if frames := now.Journal.Rounds - before.Journal.Rounds; frames < 3 || now.Files-before.Files != frames {
 			t.Fatalf("%d frames, %d files", frames, now.Files-before.Files)

@@ -70,7 +70,7 @@ func TestJournalOnAnotherDevice(t *testing.T) {
 	write(1)
 	secondAgo := mem.Crash(0)
 	write(1)
-	must(t, m.dirs[0].checkpoint(false))
+	must(t, m.dirs[0].Checkpoint(false, m.dirs[0].present))
 
 	for _, c := range []struct {
 		name, dir string
@@ -107,11 +107,11 @@ func TestJournalOnAnotherDevice(t *testing.T) {
 				t.Errorf("the logs are taken for complete: %v", trusted)
 			}
 			for _, l := range after.Logs() {
-				if after.LostWithJournal(l.tp) != (c.refusal != "") {
-					t.Errorf("%s: the loss is not known", l.tp)
+				if after.LostWithJournal(l.TopicPartition()) != (c.refusal != "") {
+					t.Errorf("%s: the loss is not known", l.TopicPartition())
 				}
 				if n := len(batches(t, readAll(t, l, 0))); c.refusal == "" && n != 8 || c.dir != "/data" && n < 6 {
-					t.Errorf("%s has %d batches", l.tp, n)
+					t.Errorf("%s has %d batches", l.TopicPartition(), n)
 				}
 			}
 		})

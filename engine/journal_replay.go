@@ -11,6 +11,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -52,13 +53,13 @@ func (d *logDir) replayJournal() error {
 		d.Logger.Warn("ignoring the end of the commit journal: it is incomplete and was never acknowledged", "dir", d.Path, "frame", j.Torn)
 	}
 	r := journalReplay{
-		d: d, from: j.Dir, durable: make(map[string]logPosition), invalidatedAt: make(map[string]uint64),
+		d: d, from: j.Dir, durable: make(map[string]partlog.LogPosition), invalidatedAt: make(map[string]uint64),
 		dirs: make(map[string]bool), files: make(map[string]vfs.File), refused: make(map[TopicPartition]*refusedRecords),
 	}
 	if err := errors.Join(r.run(j.Frames), r.close()); err != nil {
 		return fmt.Errorf("replay of the commit journal: %w", err)
 	}
-	d.recoverer.durable = r.durable
+	d.Recoverer.Durable = r.durable
 	if r.writes > 0 {
 		d.Logger.Info("replayed the commit journal", "dir", d.Path, "frames", len(j.Frames), "writes", r.writes, "bytes", r.bytes)
 	}
@@ -77,11 +78,11 @@ func (d *logDir) giveUpJournal() error {
 // journalReplay is the state of one replay.
 type journalReplay struct {
 	d             *logDir
-	from          string                 // the journal's directory
-	invalidatedAt map[string]uint64      // by directory name, the newest frame that invalidates earlier ones
-	durable       map[string]logPosition // by directory name, the end of the newest bytes
-	dirs          map[string]bool        // by directory name: false if its log was deleted
-	files         map[string]vfs.File    // written and not synced yet
+	from          string                         // the journal's directory
+	invalidatedAt map[string]uint64              // by directory name, the newest frame that invalidates earlier ones
+	durable       map[string]partlog.LogPosition // by directory name, the end of the newest bytes
+	dirs          map[string]bool                // by directory name: false if its log was deleted
+	files         map[string]vfs.File            // written and not synced yet
 	refused       map[TopicPartition]*refusedRecords
 	uncached      map[string]bool // the files whose old pages were dropped; nil until the disk is full
 	closedSome    bool            // files were closed without a sync
@@ -119,7 +120,7 @@ func (r *journalReplay) run(frames []journal.StoredFrame) error {
 	if err := r.sync(); err != nil {
 		return err
 	}
-	return r.d.amend(ondisk.SortedPartitions(r.refused), func(tp TopicPartition, o *ondisk.LogOffsets) {
+	return r.d.Amend(ondisk.SortedPartitions(r.refused), func(tp TopicPartition, o *ondisk.LogOffsets) {
 		o.RecoveryPoint = max(o.RecoveryPoint, r.refused[tp].end)
 	})
 }
@@ -188,7 +189,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 	if err := r.rewrite(f, path, b, e.Position); err != nil {
 		return err
 	}
-	r.durable[e.Name] = logPosition{e.Base, e.Position + e.Length}
+	r.durable[e.Name] = partlog.LogPosition{Base: e.Base, Position: e.Position + e.Length}
 	r.writes++
 	r.bytes += e.Length
 	return nil

@@ -100,8 +100,8 @@ func TestJournalIsReplayed(t *testing.T) {
 func TestJournalProvesEarlierBytesDurable(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 2)
-	flushed := logs[1].segmentList()[0].Size()
-	if err := m.dirs[0].committer.Flush(); err != nil { // syncs the segments, so their frames are no longer needed
+	flushed := segmentsOf(logs[1])[0].Size()
+	if err := m.dirs[0].Committer.Flush(); err != nil { // syncs the segments, so their frames are no longer needed
 		t.Fatal(err)
 	}
 	for _, l := range logs {
@@ -113,7 +113,7 @@ func TestJournalProvesEarlierBytesDurable(t *testing.T) {
 		"zero": func(b []byte) []byte { clear(b[flushed/2 : flushed]); return b },
 	} {
 		disk := mem.Crash(0)
-		path := filepath.Join("/data", logs[1].tp.String(), ondisk.OffsetFileName(0)+".log")
+		path := filepath.Join("/data", logs[1].TopicPartition().String(), ondisk.OffsetFileName(0)+".log")
 		b, err := vfs.ReadFile(disk, path, 1<<20)
 		if err == nil {
 			err = vfs.WriteFile(disk, path, hurt(b))
@@ -122,11 +122,11 @@ func TestJournalProvesEarlierBytesDurable(t *testing.T) {
 			t.Fatal(err)
 		}
 		again := openManager(t, Config{FS: disk, Stepped: true})
-		l, _ := again.Log(logs[1].tp)
+		l, _ := again.Log(logs[1].TopicPartition())
 		if err := l.Load(); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if l, _ = again.Log(logs[2].tp); len(batches(t, readAll(t, l, 0))) != 3 {
+		if l, _ = again.Log(logs[2].TopicPartition()); len(batches(t, readAll(t, l, 0))) != 3 {
 			t.Errorf("%s: another log has suffered", name)
 		}
 		if err := again.Close(); err != nil {
@@ -197,8 +197,8 @@ func TestJournalIsFlushed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, l := range logs {
-		if points[l.tp] != l.LogEndOffset() {
-			t.Errorf("%s: recovery point %d, log end %d", l.tp, points[l.tp], l.LogEndOffset())
+		if points[l.TopicPartition()] != l.LogEndOffset() {
+			t.Errorf("%s: recovery point %d, log end %d", l.TopicPartition(), points[l.TopicPartition()], l.LogEndOffset())
 		}
 	}
 }
@@ -344,7 +344,7 @@ func allThere(disk *vfs.Mem, logs, each int) error {
 	}
 	for _, l := range m.Logs() {
 		if end := l.LogEndOffset(); end != int64(each) {
-			return fmt.Errorf("%s ends at %d, not %d", l.tp, end, each)
+			return fmt.Errorf("%s ends at %d, not %d", l.TopicPartition(), end, each)
 		}
 	}
 	return nil
@@ -396,22 +396,25 @@ func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
 	m.Step()
 	before := m.Dirs()[0].Commits
 	for _, l := range append(logs, fresh) {
-		l.requestCommit()
+		cfg, relaxed := l.Config(), l.Config()
+		relaxed.FlushMessages = 2
+		l.SetConfig(relaxed)
+		l.SetConfig(cfg) // requests a round
 	}
 	m.Step()
 	if now := m.Dirs()[0].Commits; now.Rounds == before.Rounds || now.Files != before.Files {
 		t.Errorf("%d rounds have synced %d files", now.Rounds-before.Rounds, now.Files-before.Files)
 	}
 
-	if err := m.dirs[0].committer.Flush(); err != nil {
+	if err := m.dirs[0].Committer.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	appendBatch(t, logs[0], batchSpec{value: "its frame tells that those before are not needed"})
 	m.Step()
 	after := openManager(t, Config{FS: mem.Crash(0), Stepped: true})
 	for _, l := range append(logs, fresh) {
-		if found, ok := after.Log(l.tp); !ok || found.LogEndOffset() != l.LogEndOffset() {
-			t.Errorf("%s has lost records", l.tp)
+		if found, ok := after.Log(l.TopicPartition()); !ok || found.LogEndOffset() != l.LogEndOffset() {
+			t.Errorf("%s has lost records", l.TopicPartition())
 		}
 	}
 	if err := errors.Join(m.Close(), after.Close()); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/testkit"
 	"kserver/protocol/recordbatch"
@@ -453,7 +454,7 @@ func TestFirstUseVoidsWhatTheBackgroundWrote(t *testing.T) {
 	fsys.once(vfs.OpList, "u-0", func() { // the background has gone on to the next log
 		must(t, l.Load())
 	})
-	if m.Step(); !l.isLoaded() || m.dirs[0].checkpointed(testTP).RecoveryPoint > 0 {
+	if m.Step(); !partlog.ViewOf(l).IsLoaded() || m.dirs[0].Checkpointed(testTP).RecoveryPoint > 0 {
 		t.Fatal("the log is unused, or its recovery point has moved")
 	}
 	crashed := killed.Crash(0) // all that was not synced is gone

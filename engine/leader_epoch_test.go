@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 )
 
@@ -46,7 +47,7 @@ func TestEpochStartsBeforeGap(t *testing.T) {
 	check("after a crash", restartOn(t, mem.Kill()))
 	must(t, m.Close())
 	check("after a shutdown", restartOn(t, mem.Kill()))
-	must(t, mem.Remove(filepath.Join(l.path, ondisk.LeaderEpochFile)))
+	must(t, mem.Remove(filepath.Join(pathOf(l), ondisk.LeaderEpochFile)))
 	check("without the file", restartOn(t, mem))
 }
 
@@ -67,7 +68,8 @@ func TestCopyOfCompactedLogHasItsEpochs(t *testing.T) {
 	follower := create(t, m, TopicPartition{Topic: "copy"}, compactedConfig())
 	_, err := follower.AppendAsFollower(fetched, 2)
 	must(t, err)
-	if got, want := follower.epochs.list(), leader.epochs.list(); !slices.Equal(got, want) || len(batches(t, fetched)) != 3 {
+	got, want := partlog.ViewOf(follower).Epochs(), partlog.ViewOf(leader).Epochs()
+	if !slices.Equal(got, want) || len(batches(t, fetched)) != 3 {
 		t.Errorf("%d batches have the epochs %v, want %v", len(batches(t, fetched)), got, want)
 	}
 }

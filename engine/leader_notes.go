@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 )
 
@@ -24,22 +26,7 @@ const maxLeaderNotesBytes = 64 << 20
 const leaderNotesRetry = 5 * time.Second
 
 // LeaderNote is the note that this broker has led an under-replicated partition.
-type LeaderNote struct {
-	TopicID        []byte `json:"topicId"`
-	Partition      int32  `json:"partition"`
-	LeaderEpoch    int32  `json:"leaderEpoch"`
-	PartitionEpoch int32  `json:"partitionEpoch"`
-	// MetadataOffset is the last metadata record that the leader had applied, or 0 if that is unknown.
-	MetadataOffset int64 `json:"metadataOffset"`
-	// End is an offset that the log had reached by then. Nothing above it was committed together with a replica outside the ISR.
-	End int64 `json:"end"`
-	// Sent is the end of the records that were sent since then to brokers that count as down, or 0.
-	Sent int64 `json:"sent,omitempty"`
-	// ReplicatedTo is the high watermark when all replicas were last in sync, or 0 if that is unknown.
-	ReplicatedTo int64 `json:"replicatedTo,omitempty"`
-	// Sole means that the leader was the only member of the ISR.
-	Sole bool `json:"-"`
-}
+type LeaderNote = ondisk.LeaderNote
 
 // leaderNoteList has two lists, because earlier releases take every entry of the first for the note of a sole leader.
 type leaderNoteList struct {
@@ -53,87 +40,101 @@ type leaderNoteKey struct {
 	partition int32
 }
 
-// removedNote is the value of Log.leaderNote that hides the note of an earlier run.
+// removedNote is the note of this run that hides the note of an earlier run.
 var removedNote = new(LeaderNote)
 
-// SetLeaderNote replaces the log's note, unless that is of the same partition epoch. It does not wait for the disk.
-func (l *Log) SetLeaderNote(sole bool, leaderEpoch, partitionEpoch int32, metadataOffset, replicatedTo int64) {
-	if before := l.leaderNote.Load(); before != nil && before.PartitionEpoch == partitionEpoch {
+// LeaderNotes reads and changes the note of one log. No method waits for the disk.
+type LeaderNotes struct{ log partlog.View }
+
+// LeaderNotesOf returns the LeaderNotes of a log.
+func LeaderNotesOf(l *Log) LeaderNotes { return LeaderNotes{partlog.ViewOf(l)} }
+
+// Set replaces the log's note, unless that is of the same partition epoch.
+func (n LeaderNotes) Set(sole bool, leaderEpoch, partitionEpoch int32, metadataOffset, replicatedTo int64) {
+	l := n.log
+	if before := l.LeaderNote().Load(); before != nil && before.PartitionEpoch == partitionEpoch {
 		return
 	}
 	id, _ := l.TopicID() // zeros match no topic
 	note := &LeaderNote{
-		TopicID: id[:], Partition: l.tp.Partition, LeaderEpoch: leaderEpoch, PartitionEpoch: partitionEpoch,
+		TopicID: id[:], Partition: l.TopicPartition().Partition, LeaderEpoch: leaderEpoch, PartitionEpoch: partitionEpoch,
 		MetadataOffset: metadataOffset, End: -1, ReplicatedTo: replicatedTo, Sole: sole,
 	}
-	if l.isLoaded() {
-		note.End = l.durable.Load()
+	if l.IsLoaded() {
+		note.End = l.DurableEndOffset()
 	}
-	l.leaderNote.Store(note)
-	l.dir().queueLeaderNotes()
+	l.LeaderNote().Store(note)
+	n.dir().queueLeaderNotes()
 }
 
-// NoteSent raises LeaderNote.Sent in the note of this run, if there is one. It does not wait for the disk.
-func (l *Log) NoteSent(end int64) {
+// SetSent raises LeaderNote.Sent in the note of this run, if there is one.
+func (n LeaderNotes) SetSent(end int64) {
 	for {
-		before := l.leaderNote.Load()
+		before := n.log.LeaderNote().Load()
 		if before == nil || before == removedNote || end <= max(before.End, before.Sent) {
 			return
 		}
 		note := *before
-		if note.Sent = end; l.leaderNote.CompareAndSwap(before, &note) {
-			l.dir().queueLeaderNotes()
+		note.Sent = end
+		if n.log.LeaderNote().CompareAndSwap(before, &note) {
+			n.dir().queueLeaderNotes()
 		}
 	}
 }
 
-// NoteReplicatedTo stores a leader's LeaderNote.ReplicatedTo on its follower, which may lead next. If the log has no note,
-// it gets one that proves nothing else. It does not wait for the disk.
-func (l *Log) NoteReplicatedTo(offset int64) {
-	before, latest := l.leaderNote.Load(), l.latestNote()
+// SetReplicatedTo stores a leader's LeaderNote.ReplicatedTo on its follower, which may lead next. If the log has no note,
+// it gets one that proves nothing else.
+func (n LeaderNotes) SetReplicatedTo(offset int64) {
+	l := n.log
+	before, latest := l.LeaderNote().Load(), n.latest()
 	if latest == nil {
 		id, _ := l.TopicID()
-		latest = &LeaderNote{TopicID: id[:], Partition: l.tp.Partition, LeaderEpoch: -1, PartitionEpoch: -1}
+		latest = &LeaderNote{TopicID: id[:], Partition: l.TopicPartition().Partition, LeaderEpoch: -1, PartitionEpoch: -1}
 	} else if latest.ReplicatedTo == offset {
 		return
 	}
 	note := *latest
-	if note.ReplicatedTo = offset; l.leaderNote.CompareAndSwap(before, &note) {
-		l.dir().queueLeaderNotes()
+	note.ReplicatedTo = offset
+	if l.LeaderNote().CompareAndSwap(before, &note) {
+		n.dir().queueLeaderNotes()
 	}
 }
 
-// RemoveLeaderNote removes the log's note, if it has one. It does not wait for the disk.
-func (l *Log) RemoveLeaderNote() {
-	if l.latestNote() != nil {
-		l.leaderNote.Store(removedNote)
-		l.dir().queueLeaderNotes()
+// Remove removes the log's note, if it has one.
+func (n LeaderNotes) Remove() {
+	if n.latest() != nil {
+		n.log.LeaderNote().Store(removedNote)
+		n.dir().queueLeaderNotes()
 	}
 }
 
-// LeaderNote returns the log's latest note, which may be of an earlier run.
-func (l *Log) LeaderNote() (note LeaderNote, found bool) {
-	latest := l.latestNote()
+// Get returns the log's latest note, which may be of an earlier run.
+func (n LeaderNotes) Get() (note LeaderNote, found bool) {
+	latest := n.latest()
 	if latest == nil {
 		return note, false
 	}
-	if note = *latest; note.End < 0 { // it was not loaded, and need not be for this
-		note.End = l.dir().checkpoints.Get(l.tp).RecoveryPoint
+	note = *latest
+	if note.End < 0 { // it was not loaded, and need not be for this
+		note.End = n.dir().Checkpoints.Get(n.log.TopicPartition()).RecoveryPoint
 	}
 	return note, true
 }
 
-func (l *Log) latestNote() *LeaderNote {
-	switch note := l.leaderNote.Load(); note {
+func (n LeaderNotes) latest() *LeaderNote {
+	l := n.log
+	switch note := l.LeaderNote().Load(); note {
 	case removedNote:
 		return nil
 	case nil:
 		id, _ := l.TopicID()
-		return l.dir().leaderNotes[leaderNoteKey{id, l.tp.Partition}]
+		return n.dir().leaderNotes[leaderNoteKey{id, l.TopicPartition().Partition}]
 	default:
 		return note
 	}
 }
+
+func (n LeaderNotes) dir() *logDir { return dirOf(n.log.Log) }
 
 // writeLeaderNotes replaces the file with the latest notes of the directory's logs.
 func (d *logDir) writeLeaderNotes() error {
@@ -141,8 +142,8 @@ func (d *logDir) writeLeaderNotes() error {
 		return nil
 	}
 	var list leaderNoteList
-	for _, l := range sortedLogs(d.logs()) {
-		switch note, found := l.LeaderNote(); {
+	for _, l := range partlog.SortLogs(d.Logs()) {
+		switch note, found := LeaderNotesOf(l).Get(); {
 		case note.Sole:
 			list.Sole = append(list.Sole, note)
 		case found:
@@ -169,7 +170,8 @@ func (d *logDir) readLeaderNotes() {
 		if len(note.TopicID) != 16 {
 			continue
 		}
-		if note.Sole = i < len(list.Sole); note.Sole {
+		note.Sole = i < len(list.Sole)
+		if note.Sole {
 			d.soleLeaders = append(d.soleLeaders, note)
 		}
 		d.leaderNotes[leaderNoteKey{[16]byte(note.TopicID), note.Partition}] = &note

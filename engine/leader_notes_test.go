@@ -31,18 +31,18 @@ func TestLeaderNotesOutliveRuns(t *testing.T) {
 	if err := vfs.WriteFile(disk, "/data/kserver-sole-leaders", []byte(old)); err != nil {
 		t.Fatal(err)
 	}
-	run(func(_ *LogManager, logs [2]*Log) { logs[1].SetLeaderNote(false, 5, 6, 70, 0) })
+	run(func(_ *LogManager, logs [2]*Log) { LeaderNotesOf(logs[1]).Set(false, 5, 6, 70, 0) })
 	run(func(m *LogManager, logs [2]*Log) {
 		if sole := m.SoleLeaders(); len(sole) != 1 || sole[0].PartitionEpoch != 3 || sole[0].End != 4 || sole[0].MetadataOffset != 0 {
 			t.Errorf("the notes of a sole leader are %+v", sole)
 		}
-		if note, _ := logs[1].LeaderNote(); note.Sole || note.MetadataOffset != 70 {
+		if note, _ := LeaderNotesOf(logs[1]).Get(); note.Sole || note.MetadataOffset != 70 {
 			t.Errorf("the note with followers is %+v", note)
 		}
-		logs[0].RemoveLeaderNote()
+		LeaderNotesOf(logs[0]).Remove()
 	})
 	run(func(_ *LogManager, logs [2]*Log) {
-		if note, found := logs[0].LeaderNote(); found {
+		if note, found := LeaderNotesOf(logs[0]).Get(); found {
 			t.Errorf("the removed note is %+v", note)
 		}
 	})

@@ -125,7 +125,7 @@ func TestTornAppendAfterAGap(t *testing.T) {
 	l := create(t, m, testTP, testLogConfig())
 	appendAt(t, l, 1, 0)
 	appendAt(t, l, 100, ondisk.MaxRelativeOffset-50)
-	killed, path := mem.Kill(), l.activeLocked().Path()
+	killed, path := mem.Kill(), activeSegment(l).Path()
 	b, err := vfs.ReadFile(killed, path, 1<<20)
 	must(t, err)
 	b[len(b)-1] ^= 1

@@ -44,7 +44,7 @@ func TestSequenceAfterFailedVerification(t *testing.T) {
 // TestRetriesOfFiveBatches: however a log gets its producer state, it recognizes every batch that may be in flight.
 func TestRetriesOfFiveBatches(t *testing.T) {
 	newReplica := func(l *tieredLog) *tieredLog {
-		s, err := l.OpenSealed(0)
+		s, err := UploadsOf(l.Log).OpenSealed(0)
 		l.must(err)
 		s.Range.Release()
 		next := openTiered(t, vfs.NewMem())
@@ -116,7 +116,7 @@ func TestProducersOfAllLogsAreBounded(t *testing.T) {
 		id++
 		clock.Advance(time.Millisecond)
 		for _, l := range logs {
-			appendBatch(t, l, batchSpec{pid: id, ts: l.nowMs()})
+			appendBatch(t, l, batchSpec{pid: id, ts: m.env.NowMs()})
 		}
 	}
 	appendBatch(t, logs[0], batchSpec{pid: 1, ts: 1, txn: true})
@@ -151,9 +151,9 @@ func TestProducersOfAllLogsAreBounded(t *testing.T) {
 	}
 	for _, l := range logs {
 		if !appendBatch(t, l, batchSpec{pid: id}).Duplicate {
-			t.Errorf("%s has evicted its newest producer", l.tp)
+			t.Errorf("%s has evicted its newest producer", l.TopicPartition())
 		}
-		if err := m.Delete(l.tp); err != nil {
+		if err := m.Delete(l.TopicPartition()); err != nil {
 			t.Fatal(err)
 		}
 	}

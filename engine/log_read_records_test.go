@@ -87,6 +87,7 @@ func TestConsumersPassOverMarkers(t *testing.T) {
 	m := openManager(t, Config{FS: vfs.NewMem()})
 	defer m.Close()
 	l := create(t, m, testTP, cfg)
+	const maxNoWaitSkips = 64
 	for i := range int64(maxNoWaitSkips + 2) {
 		appendMarker(t, l, txnMarker(t, 1+i, 0, i%2 == 0, 1))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
@@ -65,7 +66,7 @@ func TestDeletedLogLeavesTheJournal(t *testing.T) {
 	must(t, m.Delete(testTP))
 	for seed := range uint64(8) {
 		again := openManager(t, Config{FS: mem.Crash(seed), Clock: clock, Stepped: true})
-		if logs := again.Logs(); len(logs) != 1 || logs[0].tp != other || logs[0].LogEndOffset() != 1 {
+		if logs := again.Logs(); len(logs) != 1 || logs[0].TopicPartition() != other || logs[0].LogEndOffset() != 1 {
 			t.Errorf("seed %d: %d logs, want only %s with its record", seed, len(logs), other)
 		}
 		must(t, again.Close())
@@ -118,9 +119,9 @@ func TestSealedSegmentsOfRelaxedLogsAreSynced(t *testing.T) {
 		appendBatch(t, l, batchSpec{padBytes: 300})
 	}
 	must(t, m.Checkpoint())
-	active := l.activeLocked().Base
-	dirty := len(slices.DeleteFunc(slices.Clone(l.segments), func(s *segment.Segment) bool { return !s.Dirty() }))
-	if got := m.dirs[0].checkpointed(testTP).RecoveryPoint; got != active || dirty != 1 {
+	active := activeSegment(l).Base
+	dirty := len(slices.DeleteFunc(slices.Clone(segmentsOf(l)), func(s *segment.Segment) bool { return !s.Dirty() }))
+	if got := m.dirs[0].Checkpointed(testTP).RecoveryPoint; got != active || dirty != 1 {
 		t.Errorf("recovery point %d with %d dirty segments, want %d and 1", got, dirty, active)
 	}
 	for want, disk := range map[int64]*vfs.Mem{40: mem.Kill(), active: mem.Crash(0)} {
@@ -169,12 +170,12 @@ func TestGapWithoutRecoveryPoint(t *testing.T) {
 		must(t, vfs.WriteFile(disk, segmentPath(testTP, 0), batches(t, b)[0]))
 		wantEnd, wantAside := int64(1), 3
 		if !rolledHere {
-			must(t, disk.Remove(contiguousPath(l.path, 0)))
+			must(t, disk.Remove(filepath.Join(pathOf(l), ondisk.OffsetFileName(0)+ondisk.ContiguousSuffix)))
 			wantEnd, wantAside = 8, 0
 		}
 		m = openManager(t, Config{FS: disk, Stepped: true})
 		l = create(t, m, testTP, unsyncedConfig())
-		if end, aside := l.LogEndOffset(), namesWith(t, disk, l.path, ondisk.TornSuffix); end != wantEnd || aside != wantAside {
+		if end, aside := l.LogEndOffset(), namesWith(t, disk, pathOf(l), ondisk.TornSuffix); end != wantEnd || aside != wantAside {
 			t.Errorf("rolled here %v: the log ends at %d with %d segments aside, want %d and %d", rolledHere, end, aside, wantEnd, wantAside)
 		}
 		for range 10 { // retention removes them with the segments around them
@@ -182,7 +183,7 @@ func TestGapWithoutRecoveryPoint(t *testing.T) {
 		}
 		must(t, l.SetLogStartOffset(l.UpdateHighWatermark(l.LogEndOffset())))
 		must(t, m.RunRetention())
-		if m.Step(); namesWith(t, disk, l.path, ondisk.TornSuffix) != 0 {
+		if m.Step(); namesWith(t, disk, pathOf(l), ondisk.TornSuffix) != 0 {
 			t.Error("expired segments are still set aside")
 		}
 		must(t, m.Close())
@@ -196,7 +197,7 @@ func TestFlippedLengthAllocatesLittle(t *testing.T) {
 	l := create(t, m, testTP, DefaultLogConfig())
 	appendBatch(t, l, batchSpec{})
 	m.Step()
-	path := l.activeLocked().Path()
+	path := activeSegment(l).Path()
 	must(t, m.Close())
 	f, err := vfs.OS.OpenReadWrite(path, false)
 	must(t, err)
@@ -226,7 +227,7 @@ func TestFlippedBaseOffsetCutsNothing(t *testing.T) {
 		appendBatch(t, l, batchSpec{})
 	}
 	m.Step()
-	prefix, size := l.activeLocked().Prefix(), l.Size()
+	prefix, size := activeSegment(l).Prefix(), l.Size()
 	path := prefix + ".log"
 	must(t, m.Close())
 	f, err := vfs.OS.OpenReadWrite(path, false)
@@ -328,7 +329,7 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 		l := create(t, m, testTP, testLogConfig())
 		appendBatch(t, l, batchSpec{})
 		m.Step()
-		_ = l.dir().Fail(syscall.EIO)
+		_ = dirOf(l).Fail(syscall.EIO)
 		must(t, m.Delete(testTP))
 		l, err := m.Create(testTP, [16]byte{9}, testLogConfig())
 		must(t, err)
@@ -380,7 +381,7 @@ func TestDeleteDuringCompaction(t *testing.T) {
 			must(t, m.Delete(testTP))
 		}
 	}
-	if err := m.RunCompaction(); !errors.Is(err, errCleaningAborted) || m.Dirs()[0].Err != nil {
+	if err := m.RunCompaction(); !errors.Is(err, partlog.ErrCleaningAborted) || m.Dirs()[0].Err != nil {
 		t.Errorf("the compaction ends with %v, and the directory with %v", err, m.Dirs()[0].Err)
 	}
 	must(t, m.Close())
@@ -393,7 +394,7 @@ func TestLogHasASegmentDuringTruncation(t *testing.T) {
 	l := create(t, m, testTP, compactedConfig())
 	must(t, l.Load())
 	hook.before = func(string) {
-		if len(l.segmentList()) == 0 {
+		if len(segmentsOf(l)) == 0 {
 			t.Error("the log has no segment")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/testkit/sweep"
 )
@@ -17,6 +18,7 @@ import (
 // tieredLog is a tiered log on a file system with faults. It keeps nothing locally that is uploaded.
 type tieredLog struct {
 	*Log
+	m     *LogManager
 	t     *testing.T
 	mem   *vfs.Mem
 	fault *vfs.Fault
@@ -35,7 +37,7 @@ func openTiered(t *testing.T, mem *vfs.Mem) *tieredLog {
 	t.Helper()
 	l := &tieredLog{t: t, mem: mem, fault: vfs.NewFault(mem), clock: newManualClock()}
 	m := openManager(t, Config{FS: l.fault, Clock: l.clock, Stepped: true, Dirs: []string{"/a", "/b"}})
-	l.close = sync.OnceValue(m.Close)
+	l.m, l.close = m, sync.OnceValue(m.Close)
 	t.Cleanup(func() { _ = l.close() }) // its disk may be gone
 	var found bool
 	if l.Log, found = m.Log(testTP); !found {
@@ -58,7 +60,7 @@ func filledTiered(t *testing.T) *tieredLog {
 		case 12:
 			b = batchSpec{pid: 7, txn: true}.build(t)
 		case 25:
-			b = txnMarker(t, 7, 0, false, l.nowMs())
+			b = txnMarker(t, 7, 0, false, l.m.env.NowMs())
 		}
 		b.SetBaseOffset(offset)
 		b.SetPartitionLeaderEpoch(int32(offset/10 + 1))
@@ -104,7 +106,7 @@ func (l *tieredLog) state() string {
 	for _, p := range l.OpenTxns() {
 		open = append(open, p.CurrentTxnStartOffset)
 	}
-	return fmt.Sprint(l.LogStartOffset(), l.LocalLogStartOffset(), l.LogEndOffset(), l.epochs.list(), open)
+	return fmt.Sprint(l.LogStartOffset(), l.LocalLogStartOffset(), l.LogEndOffset(), partlog.ViewOf(l.Log).Epochs(), open)
 }
 
 func (l *tieredLog) expect(want string) {
@@ -179,7 +181,7 @@ func TestLocalRetentionSealsIdleSegment(t *testing.T) {
 			l.SetConfig(cfg)
 			written := l.clock.Now()
 			appendBatch(t, l.Log, batchSpec{ts: written.Add(ahead).UnixMilli()})
-			l.must(l.fault.SetModTime(l.segments[0].Path(), written))
+			l.must(l.fault.SetModTime(segmentsOf(l.Log)[0].Path(), written))
 			l.m.Step()
 			l.UpdateHighWatermark(1)
 			for _, segments := range []int{1, 2} {
@@ -189,7 +191,7 @@ func TestLocalRetentionSealsIdleSegment(t *testing.T) {
 				}
 				l.clock.Advance(2 * time.Second)
 			}
-			if bytes, oldest := l.Pending(0); bytes != l.Size() || !oldest.Equal(written) {
+			if bytes, oldest := UploadsOf(l.Log).Pending(0); bytes != l.Size() || !oldest.Equal(written) {
 				t.Errorf("pending: %d bytes since %v, want %d since %v", bytes, oldest, l.Size(), written)
 			}
 			l.evict(1)
@@ -223,7 +225,7 @@ func TestUploadedRecordsSurviveAPowerFailure(t *testing.T) {
 	appendBatch(t, l, batchSpec{})
 	must(t, l.Seal())
 	l.UpdateHighWatermark(l.LogEndOffset())
-	s, err := l.OpenSealed(0)
+	s, err := UploadsOf(l).OpenSealed(0)
 	must(t, err)
 	s.Range.Release()
 	for seed := range uint64(10) {
@@ -237,10 +239,12 @@ func TestUploadedRecordsSurviveAPowerFailure(t *testing.T) {
 
 func TestOpenSealed(t *testing.T) {
 	l := filledTiered(t)
-	for _, at := range slices.Clone(l.snapshots.offsets) { // the state must not depend on them
-		l.must(l.mem.Remove(snapshotPath(l.path, at)))
+	files, err := ondisk.ListLogFiles(l.mem, pathOf(l.Log))
+	l.must(err)
+	for _, at := range files.Snapshots { // the state must not depend on them
+		l.must(l.mem.Remove(partlog.SnapshotPath(pathOf(l.Log), at)))
 	}
-	s, err := l.OpenSealed(14)
+	s, err := UploadsOf(l.Log).OpenSealed(14)
 	l.must(err)
 	b, err := readRange(s.Range)
 	l.must(err)
@@ -259,7 +263,7 @@ func TestOpenSealed(t *testing.T) {
 	l.m.Step()
 	l.UpdateHighWatermark(42)
 	for _, why := range []string{"active", "past the last stable offset"} {
-		if s, err := l.OpenSealed(40); s != nil || err != nil {
+		if s, err := UploadsOf(l.Log).OpenSealed(40); s != nil || err != nil {
 			t.Errorf("a segment that is %s: %v, %v", why, s, err)
 		}
 		l.must(l.Seal())
@@ -288,7 +292,7 @@ func TestTieredLogSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	before := "0 10 40 " + allEpochs + " []"
 	prefixes := []string{before, "0 10 30 [{1 0} {2 10} {3 20}] []", "0 10 20 [{1 0} {2 10}] [12]", "0 10 10 [{1 0}] []"}
-	source, err := filledTiered(t).OpenSealed(10)
+	source, err := UploadsOf(filledTiered(t).Log).OpenSealed(10)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,7 +317,7 @@ func TestTieredLogSurvivesCrashes(t *testing.T) {
 			append(slices.Clone(prefixes), "5 90 90 [{1 5} {9 8}] [12]"),
 		},
 		"tiering turned off": {
-			func(l *tieredLog) error { l.SetConfig(testLogConfig()); l.m.Step(); return l.dir().Offline() },
+			func(l *tieredLog) error { l.SetConfig(testLogConfig()); l.m.Step(); return dirOf(l.Log).Offline() },
 			[]string{before, "10 10 40 [{2 10} {3 20} {4 30}] []"},
 		},
 		"move": {(*tieredLog).move, []string{before}},
@@ -351,7 +355,7 @@ func TestDamagedRemotePartKeepsLogStart(t *testing.T) {
 	l := filledTiered(t)
 	l.evict(20)
 	l.must(l.close())
-	l.must(vfs.WriteFile(l.mem, filepath.Join(l.path, ondisk.RemotePartFile), []byte("damaged")))
+	l.must(vfs.WriteFile(l.mem, filepath.Join(pathOf(l.Log), ondisk.RemotePartFile), []byte("damaged")))
 	openTiered(t, l.mem).expect("0 20 40 " + allEpochs + " []")
 }
 
@@ -411,7 +415,7 @@ func TestMissingRemotePartKeepsLogStart(t *testing.T) {
 	l := filledTiered(t)
 	l.evict(20)
 	l.must(l.close())
-	l.must(l.mem.Remove(filepath.Join(l.path, ondisk.RemotePartFile)))
+	l.must(l.mem.Remove(filepath.Join(pathOf(l.Log), ondisk.RemotePartFile)))
 	l = openTiered(t, l.mem)
 	l.SetConfig(tieredConfig())
 	l.expect("0 20 40 " + allEpochs + " []")
@@ -469,7 +473,7 @@ func TestInterruptedFirstRestartLeavesASegmentAfterTheLoad(t *testing.T) {
 		l.fault.CrashAfter(operations)
 		_ = l.Unreplicated().RestartAt(10, 0, []EpochEntry{{}}, nil) // the crash may end it
 		again := openTiered(t, l.mem.Kill())
-		files, err := ondisk.ListLogFiles(again.mem, again.path)
+		files, err := ondisk.ListLogFiles(again.mem, pathOf(again.Log))
 		if end := again.LogEndOffset(); end > 0 && !slices.Contains(files.Bases, end) {
 			t.Errorf("after %d operations, the log ends at %d and has the segments %v: %v", operations, end, files.Bases, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 )
 
@@ -17,8 +18,9 @@ func TestTailLoadsOnlyWhatItMust(t *testing.T) {
 	}
 	check := func(l *Log, wantEnd int64, wantEpoch int32, wantLoaded bool) {
 		t.Helper()
-		if end, epoch, err := l.Tail(); end != wantEnd || epoch != wantEpoch || err != nil || l.isLoaded() != wantLoaded {
-			t.Errorf("end %d, epoch %d, loaded %t, %v; want %d, %d, %t", end, epoch, l.isLoaded(), err, wantEnd, wantEpoch, wantLoaded)
+		if end, epoch, err := l.Tail(); end != wantEnd || epoch != wantEpoch || err != nil || partlog.ViewOf(l).IsLoaded() != wantLoaded {
+			t.Errorf("end %d, epoch %d, loaded %t, %v; want %d, %d, %t",
+				end, epoch, partlog.ViewOf(l).IsLoaded(), err, wantEnd, wantEpoch, wantLoaded)
 		}
 	}
 	m, l := open()

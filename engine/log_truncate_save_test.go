@@ -64,14 +64,15 @@ func TestTruncationSavesCommittedRecords(t *testing.T) {
 			}
 			l = restartOn(t, disk)
 			must(t, l.AsFollower(9).TruncateTo(offset))
-			paths, saved := savedIn(t, disk, l.dir().Path, truncatedSuffix)
-			if !bytes.Equal(saved, want) || l.m.TruncatedFiles() != int64(len(paths)) || l.LogEndOffset() != offset {
-				t.Fatalf("offset %d, step %d: %d of %d bytes in %v, counted as %d", offset, step, len(saved), len(want), paths, l.m.TruncatedFiles())
+			paths, saved := savedIn(t, disk, dirOf(l).Path, ".truncated")
+			if !bytes.Equal(saved, want) || dirOf(l).m.TruncatedFiles() != int64(len(paths)) || l.LogEndOffset() != offset {
+				t.Fatalf("offset %d, step %d: %d of %d bytes in %v, counted as %d",
+					offset, step, len(saved), len(want), paths, dirOf(l).m.TruncatedFiles())
 			}
 			for _, path := range paths {
 				must(t, disk.Remove(path))
 			}
-			if l.dir().recountTruncated(); l.m.TruncatedFiles() != 0 {
+			if dirOf(l).RecountTruncated(); dirOf(l).m.TruncatedFiles() != 0 {
 				t.Fatal("removed files are counted")
 			}
 		}
@@ -86,8 +87,8 @@ func TestTruncationAboveHighWatermark(t *testing.T) {
 		t.Helper()
 		must(t, l.AsFollower(9).TruncateTo(4))
 		must(t, l.AsFollower(9).TruncateFullyAndStartAt(100)) // the leader's retention has passed this replica
-		if _, saved := savedIn(t, disk, l.path, ondisk.TornSuffix); !bytes.Equal(saved, want) || l.m.TruncatedFiles() != 0 {
-			t.Errorf("%d bytes are saved, want %d; %d files of committed records", len(saved), len(want), l.m.TruncatedFiles())
+		if _, saved := savedIn(t, disk, pathOf(l), ondisk.TornSuffix); !bytes.Equal(saved, want) || dirOf(l).m.TruncatedFiles() != 0 {
+			t.Errorf("%d bytes are saved, want %d; %d files of committed records", len(saved), len(want), dirOf(l).m.TruncatedFiles())
 		}
 	}
 	killed := mem.Kill()
@@ -104,7 +105,7 @@ func TestTruncationWithoutRoomToSave(t *testing.T) {
 		t.Fatalf("the log ends at %d: %v", l.LogEndOffset(), err)
 	}
 	fault.ClearRules()
-	if must(t, l.AsFollower(9).TruncateTo(1)); l.m.TruncatedFiles() == 0 {
+	if must(t, l.AsFollower(9).TruncateTo(1)); dirOf(l).m.TruncatedFiles() == 0 {
 		t.Error("nothing is saved")
 	}
 }

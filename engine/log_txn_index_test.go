@@ -44,7 +44,7 @@ func TestRecentAbortRereadsNoSegment(t *testing.T) {
 	abortTxn(t, l, 1)
 	appendBatch(t, l, batchSpec{pid: 2, txn: true}) // open at the checkpoint
 	for i := range int64(10_000) {
-		appendBatch(t, l, batchSpec{padBytes: 4000, ts: l.nowMs() + i})
+		appendBatch(t, l, batchSpec{padBytes: 4000, ts: dirOf(l).m.env.NowMs() + i})
 	}
 	m.Step()
 	must(t, m.Checkpoint())
@@ -71,7 +71,7 @@ func TestEntriesAfterAStaleChecksum(t *testing.T) {
 			abortTxn(t, l, 1)
 			m.Step()
 			must(t, m.Checkpoint())
-			sums, txnIndex := filepath.Join(l.path, ondisk.TxnChecksumsFile), l.activeLocked().Txns.Path()
+			sums, txnIndex := filepath.Join(pathOf(l), ondisk.TxnChecksumsFile), activeSegment(l).Txns.Path()
 			stale, err := vfs.ReadFile(mem, sums, 1<<20)
 			must(t, err)
 			abortTxn(t, l, 2)
@@ -105,7 +105,7 @@ func TestPartialWriteOfATransactionIndex(t *testing.T) {
 	defer m.Close()
 	l := create(t, m, testTP, DefaultLogConfig())
 	abortTxn(t, l, 1)
-	txns := &l.activeLocked().Txns
+	txns := &activeSegment(l).Txns
 	fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Err: syscall.ENOSPC, Bytes: 20})
 	must(t, txns.Append(index.AbortedTxn{ProducerID: 2, FirstOffset: 2, LastOffset: 3}))
 	fault.ClearRules()
@@ -127,7 +127,7 @@ func TestAbortedTxnsOpenOnlyExistingIndexes(t *testing.T) {
 		must(t, l.Seal())
 	}
 	appendMarker(t, l, markerBatch(t, 1, 0, false, 1))
-	sums, txnIndex := filepath.Join(l.path, ondisk.TxnChecksumsFile), l.activeLocked().Txns.Path()
+	sums, txnIndex := filepath.Join(pathOf(l), ondisk.TxnChecksumsFile), activeSegment(l).Txns.Path()
 	check := func(when string) {
 		must(t, l.Load())
 		opens := 0
@@ -244,7 +244,7 @@ func TestRebuildOfAnIndexIsAtomic(t *testing.T) {
 		mem := vfs.NewMem()
 		m, l := openTxnLog(t, mem)
 		abortTxn(t, l, 1)
-		dir, path := l.path, l.activeLocked().Txns.Path()
+		dir, path := pathOf(l), activeSegment(l).Txns.Path()
 		must(t, m.Close())
 		must(t, mem.Remove(filepath.Join(dir, ondisk.TxnChecksumsFile)))
 		must(t, vfs.ReplaceFileDurably(mem, dir, path, []byte{0}))
@@ -268,10 +268,10 @@ func TestAbortAfterALostIndex(t *testing.T) {
 	m, l := openTxnLog(t, mem)
 	abortTxn(t, l, 1)
 	must(t, m.Close())
-	must(t, mem.Remove(filepath.Join(l.path, ondisk.TxnChecksumsFile)))
+	must(t, mem.Remove(filepath.Join(pathOf(l), ondisk.TxnChecksumsFile)))
 	m, l = openTxnLog(t, mem)
 	defer m.Close()
-	must(t, mem.Remove(l.activeLocked().Txns.Path()))
+	must(t, mem.Remove(activeSegment(l).Txns.Path()))
 	abortTxn(t, l, 2)
 	expectAborted(t, l, 1, 2)
 }
@@ -281,7 +281,7 @@ func TestAbortAfterAnEmptyIndex(t *testing.T) {
 	mem := vfs.NewMem()
 	m, l := openTxnLog(t, mem)
 	appendBatch(t, l, batchSpec{})
-	path := l.activeLocked().Txns.Path()
+	path := activeSegment(l).Txns.Path()
 	must(t, m.Close())
 	must(t, vfs.WriteFile(mem, path, nil))
 	m, l = openTxnLog(t, mem)
@@ -298,7 +298,7 @@ func TestRebuildOnAFullDisk(t *testing.T) {
 	m, l := openTxnLog(t, fault)
 	defer m.Close()
 	abortTxn(t, l, 1)
-	path := l.activeLocked().Txns.Path()
+	path := activeSegment(l).Txns.Path()
 	must(t, vfs.WriteFile(fault, path, []byte{0}))
 	fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "*.txnindex*", Err: syscall.ENOSPC})
 	expectAborted(t, l, 1)

@@ -10,6 +10,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 )
 
@@ -115,9 +116,9 @@ func (d *logDir) shutdownEpoch() int64 {
 	return e.current.BrokerEpoch
 }
 
-// noteFlushPolicy is called before a log of the directory gets cfg. A topic that is not synced stays on
+// NoteFlushPolicy is called before a log of the directory gets cfg. A topic that is not synced stays on
 // the list for the rest of the run.
-func (d *logDir) noteFlushPolicy(topic string, cfg *LogConfig) {
+func (d *logDir) NoteFlushPolicy(topic string, cfg *LogConfig) {
 	if cfg.FlushMessages == 1 || d.Offline() != nil {
 		return
 	}
@@ -187,14 +188,9 @@ func (d *logDir) noteJournalLost() error {
 	return d.removeUnsyncedLocked()
 }
 
-// noteTailCut is called before recovery truncates the log. Once the losses are reported, a truncation
-// needs no evidence, because the controller compares the logs, or MayHaveLostRecords has recovered those that matter.
-func (l loader) noteTailCut() error {
-	l.tailCut.Store(true)
-	return l.dir().noteCut(l.tp.Topic)
-}
-
-func (d *logDir) noteCut(topic string) error {
+// NoteCut implements partlog.Owner. Once the losses are reported, a truncation needs no evidence, because the controller
+// compares the logs, or MayHaveLostRecords has recovered those that matter.
+func (d *logDir) NoteCut(topic string) error {
 	e := &d.losses
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -220,9 +216,9 @@ func (d *logDir) lossesReported() {
 	if epoch == e.current.BrokerEpoch || d.Offline() != nil {
 		return
 	}
-	d.m.logBackgroundError(d.retireGivenUpLocked()) // on a full disk, the next startup reports them again
+	d.m.env.LogBackgroundError(d.retireGivenUpLocked()) // on a full disk, the next startup reports them again
 	if e.journalLost {
-		d.m.logBackgroundError(errors.Join(d.FS.Remove(filepath.Join(d.Path, journalLostFile)), d.FS.SyncDir(d.Path)))
+		d.m.env.LogBackgroundError(errors.Join(d.FS.Remove(filepath.Join(d.Path, journalLostFile)), d.FS.SyncDir(d.Path)))
 	}
 	e.givenUp, e.journalLost, e.current.BrokerEpoch = nil, false, epoch
 	d.requireEvidence(d.writeUnsyncedLocked(e.current))
@@ -283,7 +279,7 @@ func (m *LogManager) LostWithJournal(tp TopicPartition) bool {
 	if !found {
 		return false
 	}
-	e := &l.dir().losses
+	e := &dirOf(l).losses
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.journalLost
@@ -299,19 +295,20 @@ func (m *LogManager) MissingOrUnsynced(tp TopicPartition) bool {
 	if _, ok := l.TopicID(); !ok { // its files may have been deleted
 		return true
 	}
-	list := &l.dir().losses.previous
-	return list.BrokerEpoch != l.dir().previousEpoch && slices.Contains(list.Topics, tp.Topic)
+	list := &dirOf(l).losses.previous
+	return list.BrokerEpoch != dirOf(l).previousEpoch && slices.Contains(list.Topics, tp.Topic)
 }
 
 // MayHaveLostRecords reports whether a log may have lost records that it had before this startup: it is
 // MissingOrUnsynced, or recovery truncated it. It recovers the log if needed, so it may block on disk I/O.
 func (m *LogManager) MayHaveLostRecords(tp TopicPartition) bool {
 	l, found := m.Log(tp)
-	if !found || m.MissingOrUnsynced(tp) || l.dir().losses.previous.hasCut(tp.Topic) {
+	if !found || m.MissingOrUnsynced(tp) || dirOf(l).losses.previous.hasCut(tp.Topic) {
 		return true
 	}
-	if l.loadState() == unrecovered && l.awaitLoaded() != nil {
+	view := partlog.ViewOf(l)
+	if view.NeedsRecovery() && view.AwaitLoaded() != nil {
 		return true
 	}
-	return l.tailCut.Load()
+	return view.KnownTailCut()
 }

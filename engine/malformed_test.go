@@ -95,7 +95,7 @@ func TestMalformedBatchHarmsNoReader(t *testing.T) {
 				appendKeyed(t, l, one("later", "x"))
 			}
 			m.RunScrub()
-			if s := m.CleanerStats(); s.Cleanings != 2 || s.Failed != 0 || len(m.Damaged()) != 0 || l.dir().Offline() != nil {
+			if s := m.CleanerStats(); s.Cleanings != 2 || s.Failed != 0 || len(m.Damaged()) != 0 || dirOf(l).Offline() != nil {
 				t.Errorf("%+v, damaged %v", s, m.Damaged())
 			}
 			if err := m.Close(); err != nil {

@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"slices"
@@ -12,10 +11,17 @@ import (
 	"time"
 
 	"kserver/engine/internal/background"
+	"kserver/engine/internal/cleaner"
 	"kserver/engine/internal/disk"
+	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/scrub"
 	"kserver/engine/internal/segment"
+	"kserver/engine/internal/upload"
 	"kserver/engine/producer"
 )
+
+// ErrLocked means that another process uses the log directory.
+var ErrLocked = errors.New("log directory is locked by another process")
 
 // LogManager owns the logs of all log directories. All methods are safe for concurrent use.
 type LogManager struct {
@@ -23,12 +29,11 @@ type LogManager struct {
 	logger    *slog.Logger
 	dirs      []*logDir // a separate Config.MetadataDir, then Config.Dirs
 	absentDir *logDir   // placeholder for logs that Reopen does not find, or nil; see AssumeAbsentDir
-	env       disk.Env
-	fs        *disk.FS // wraps Config.FS; use no other
-	pool      *segment.Pool
+	env       partlog.Env
+	fs        *disk.FS            // wraps Config.FS; use no other
 	janitor   *background.Janitor // for short tasks that concern all directories
-	cleaner   *logCleaner
-	scrub     *scrubber
+	cleaner   *cleaner.Cleaner
+	scrub     *scrub.Scrubber
 	mover     *mover
 	placement placement
 
@@ -41,20 +46,16 @@ type LogManager struct {
 	// deleting holds the deleted logs whose directories still have their names, as on a hung or full disk.
 	deleting map[TopicPartition][]*Log
 
-	pins           pinBudget
-	metadataLog    atomic.Pointer[TopicPartition]
-	producers      *producer.Budget
+	pins           *upload.Budget
 	evicting       atomic.Bool  // evictProducers is scheduled
 	producerExpiry atomic.Int64 // a time.Duration
-	blockedAppends [blockReasons]atomic.Int64
-	lastConfig     atomic.Pointer[LogConfig]
 	clusterID      atomic.Pointer[string]
 	brokerEpoch    atomic.Int64 // epoch of this broker's registration; -1 until it registers
 }
 
 // OpenLogManager locks the directories, reads their checkpoints and lists their logs. Logs are loaded
 // on first use. After an unclean shutdown, loading a log recovers it, and unused logs are recovered in
-// the background (see recoverer). An unusable directory is left offline if another directory works.
+// the background (see partlog.Recoverer). An unusable directory is left offline if another directory works.
 //
 // Errors: ErrLocked, a mismatch of node or cluster id, ErrStorage.
 func OpenLogManager(cfg Config) (*LogManager, error) {
@@ -63,20 +64,13 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 		return nil, err
 	}
 	m := &LogManager{cfg: cfg, logger: cfg.Logger, logs: make(map[TopicPartition]*Log), deleting: make(map[TopicPartition][]*Log)}
-	m.env = disk.Env{Clock: cfg.Clock, Logger: cfg.Logger, Runner: cfg.newRunner(), Reserve: m.cfg.Reserve}
-	m.fs = disk.NewFS(cfg.FS, &m.env, cmp.Or(cfg.MetadataDir, cfg.Dirs[0]), func() {
-		m.pool.Shrink()
-		m.freeDescriptors()
-	})
-	m.env.FS = m.fs
-	m.pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, cfg.tailBytes(), m.env.Runner.NewGroup().Go)
+	m.initEnv()
 	m.brokerEpoch.Store(-1)
-	m.janitor = background.NewJanitor(m.env.Runner, cfg.Clock)
-	m.cleaner = newLogCleaner(m)
-	m.scrub = newScrubber(m)
+	m.pins = upload.NewBudget(&m.env, cfg.MaxOpenFiles)
+	m.cleaner = cleaner.New(&m.env, cfg.Cleaner, cleanerHost{m})
+	m.scrub = scrub.New(&m.env, scrub.Config{Interval: cfg.ScrubInterval, BytesPerSecond: cfg.ScrubBytesPerSecond, Found: m.damage.note})
 	m.mover = newMover(m)
-	m.damage = damageRegister{records: map[TopicPartition]*damageRecord{}, verifying: map[*Log]bool{}}
-	m.producers = producer.NewBudget(cfg.MaxProducers, m.scheduleEviction)
+	m.damage = damageRegister{m: m, records: map[TopicPartition]*damageRecord{}, verifying: map[*Log]bool{}}
 	m.SetProducerIDExpiration(cfg.ProducerIDExpiration)
 	if err := m.openDirs(); err != nil {
 		m.closeFiles()
@@ -90,13 +84,29 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	m.janitor.Start()
 	m.mover.janitor.Start()
 	if !cfg.Stepped { // these two sleep in the middle of their work; see RunScrub and RunCompaction
-		m.scrub.start()
-		m.cleaner.start()
+		m.scrub.Start()
+		m.cleaner.Start()
 	} else if cfg.Background != nil && !cfg.Cleaner.Disabled {
 		m.janitor.Every(cfg.Cleaner.Backoff, func() { _ = m.RunCompaction() }) // the cleaner logs its errors
 	}
 	m.janitor.Every(damageCheckInterval, m.reviewDamage)
 	return m, nil
+}
+
+// initEnv creates what the logs share.
+func (m *LogManager) initEnv() {
+	cfg, env := &m.cfg, &m.env
+	env.Env = disk.Env{Clock: cfg.Clock, Logger: cfg.Logger, Runner: cfg.newRunner(), Reserve: cfg.Reserve}
+	m.fs = disk.NewFS(cfg.FS, &env.Env, cmp.Or(cfg.MetadataDir, cfg.Dirs[0]), func() {
+		env.Pool.Shrink()
+		env.FreeDescriptors()
+	})
+	env.FS = m.fs
+	env.Pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, cfg.tailBytes(), env.Runner.NewGroup().Go)
+	m.janitor = background.NewJanitor(env.Runner, cfg.Clock)
+	env.Janitor, env.Damage = m.janitor, &m.damage
+	env.Producers, env.MaxProducers = producer.NewBudget(cfg.MaxProducers, m.scheduleEviction), cfg.MaxProducers
+	env.Majority, env.Warm, env.InternalTopic, env.Yield = cfg.Majority, cfg.Warm, cfg.InternalTopic, cfg.Yield
 }
 
 // Step runs all background work that is due, for a manager with Config.Stepped. The manager must not
@@ -109,17 +119,6 @@ func (m *LogManager) partitionDirs() []*logDir { return m.dirs[len(m.dirs)-len(m
 // metadataDir is the directory in which CreateMetadataLog makes its log.
 func (m *LogManager) metadataDir() *logDir {
 	return m.dirs[max(0, slices.IndexFunc(m.dirs, func(d *logDir) bool { return d.Path == m.cfg.MetadataDir }))]
-}
-
-// shareConfig returns a pointer to cfg, reusing the previous call's pointer if the settings are equal.
-// A topic's partitions are configured consecutively, and there may be thousands.
-func (m *LogManager) shareConfig(cfg LogConfig) *LogConfig {
-	if last := m.lastConfig.Load(); last != nil && *last == cfg {
-		return last
-	}
-	shared := new(cfg)
-	m.lastConfig.Store(shared)
-	return shared
 }
 
 // Log finds a partition's log.
@@ -139,6 +138,18 @@ func (m *LogManager) Logs() []*Log {
 		logs = append(logs, l)
 	}
 	return logs
+}
+
+// Truncate is like Writer.TruncateTo for many logs, with one commit round and one checkpoint write per
+// directory. It returns an error for each log that failed.
+func (m *LogManager) Truncate(truncations []Truncation) map[*Log]error {
+	return m.env.Truncate(truncations)
+}
+
+// SetLogStartOffsets is like Log.SetLogStartOffset for many logs, with one checkpoint write per directory. It
+// returns the result of each.
+func (m *LogManager) SetLogStartOffsets(starts []LogStart) []error {
+	return m.env.SetLogStartOffsets(starts)
 }
 
 // ClusterID is the cluster id of meta.properties: the configured one, the one found, or a new one; "" before
@@ -184,39 +195,15 @@ func (m *LogManager) Dirs() []DirInfo {
 	infos := make([]DirInfo, len(m.dirs))
 	for i, d := range m.dirs {
 		infos[i] = DirInfo{
-			Path: d.Path, ID: d.meta.DirectoryID, New: d.fresh, Err: d.Offline(), FailedAt: d.FailureTime(), Commits: d.committer.Stats(),
-			AppendedBytes: d.Written(), RecoveredLogs: int(d.recovered.Load()),
-			UnrecoveredLogs: d.stillUnrecovered(), RecoveryTime: d.recoverer.recoveryTime(),
+			Path: d.Path, ID: d.meta.DirectoryID, New: d.fresh, Err: d.Offline(), FailedAt: d.FailureTime(), Commits: d.Committer.Stats(),
+			AppendedBytes: d.Written(), RecoveredLogs: d.Recoverer.Recovered(),
+			UnrecoveredLogs: d.stillUnrecovered(), RecoveryTime: d.Recoverer.Took(),
 			Full: d.Full(), RefusedAppends: d.Refused(), Stalled: d.Stalled(),
 			Cordoned: d.cordoned.Load(),
 		}
 		infos[i].CommitWaits, infos[i].CommitWaitTime, _ = d.Commits.Stats()
 	}
 	return infos
-}
-
-// SetProducerIDExpiration changes how long an idle producer's sequence state is
-// kept, from the next check on.
-func (m *LogManager) SetProducerIDExpiration(d time.Duration) { m.producerExpiry.Store(int64(d)) }
-
-// nowMs is the time for timestamps, and reachedMs the time up to which records and producers may expire; see clock.Majority.
-func (m *LogManager) nowMs() int64     { return m.cfg.Majority.Latest(m.cfg.Clock.Now()).UnixMilli() }
-func (m *LogManager) reachedMs() int64 { return m.cfg.Majority.Earliest(m.cfg.Clock.Now()).UnixMilli() }
-
-func (d *logDir) expireProducers() {
-	m := d.m
-	before := m.reachedMs() - time.Duration(m.producerExpiry.Load()).Milliseconds()
-	for _, l := range d.logs() {
-		if l.isLoaded() {
-			l.expireProducers(before)
-		}
-	}
-}
-
-func (m *LogManager) logBackgroundError(err error) {
-	if err != nil {
-		m.logger.Error("log maintenance failed", "err", err)
-	}
 }
 
 // Close syncs and closes all logs, so that the next startup needs no recovery, and unlocks the
@@ -230,7 +217,7 @@ func (m *LogManager) Close() (err error) {
 		m.createMu.Lock()
 		defer m.createMu.Unlock()
 	}
-	for _, stop := range []func(){awaitCreate, m.scrub.stop, m.cleaner.stop, m.janitor.Stop, m.mover.close} {
+	for _, stop := range []func(){awaitCreate, m.scrub.Stop, m.cleaner.Stop, m.janitor.Stop, m.mover.close} {
 		_ = m.AwaitStop(func() error { stop(); return nil })
 	}
 	closedAll := true
@@ -277,21 +264,19 @@ func (m *LogManager) AwaitStop(stop func() error) error {
 // close flushes one directory and marks it as cleanly shut down.
 func (d *logDir) close() error {
 	if d.Offline() != nil {
-		_ = d.committer.Close() // the failure was reported when it happened
+		_ = d.Committer.Close() // the failure was reported when it happened
 		return nil
 	}
 	d.lossesReported() // in case upkeep has not done it yet
 	_, err := d.storeDamage()
-	d.m.logBackgroundError(err)
-	for _, l := range d.logs() {
-		if l.close(); l.isLoaded() {
-			l.requestCommit()
-		}
+	d.m.env.LogBackgroundError(err)
+	for _, l := range d.Logs() {
+		partlog.ControlOf(l).BeginClose()
 	}
-	if err := d.committer.Close(); err != nil {
+	if err := d.Committer.Close(); err != nil {
 		return err
 	}
-	if err := d.checkpoint(true); err != nil {
+	if err := d.Checkpoint(true, d.present); err != nil {
 		return err
 	}
 	if n := d.unrecovered() + len(d.duplicates) + d.countDeleting(); n > 0 {
@@ -305,13 +290,10 @@ func (d *logDir) close() error {
 
 // closeFiles closes all logs. A file pinned by Ranges is closed when the last one is released.
 func (m *LogManager) closeFiles() {
-	for _, l := range sortedLogs(m.Logs()) {
-		l.fail(fmt.Errorf("%w: %s", ErrLogClosed, l.tp))
-		for _, s := range l.close() {
-			s.Abandon()
-		}
+	for _, l := range partlog.SortLogs(m.Logs()) {
+		partlog.ControlOf(l).Close()
 	}
-	m.pool.AwaitCloses()
+	m.env.Pool.AwaitCloses()
 	m.fs.CloseSpares()
 }
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
@@ -28,7 +28,7 @@ func (m *LogManager) Create(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 //
 // Errors: ErrLogClosed.
 func (m *LogManager) Reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
-	if l, found := m.Log(tp); found && (l.dirState() == dirAbsent || l.dir().Offline() != nil) {
+	if l, found := m.Log(tp); found && (partlog.ViewOf(l).DirState() == partlog.DirAbsent || l.DirOffline()) {
 		return l, nil
 	}
 	l, err := m.create(tp, topicID, cfg, func() *logDir {
@@ -67,9 +67,9 @@ func (d *logDir) failedLog(tp TopicPartition, cfg LogConfig, err error) *Log {
 	defer m.createMu.Unlock()
 	l, ok := m.Log(tp)
 	if !ok {
-		l = d.admit(tp, nil, cfg, originPlaceholder)
+		l = d.admit(tp, nil, cfg, partlog.Placeholder)
 	}
-	l.fail(err)
+	partlog.ControlOf(l).Fail(err)
 	return l
 }
 
@@ -104,14 +104,14 @@ func (m *LogManager) AllFound() {
 // Errors: the same as Create.
 func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
 	home := m.metadataDir()
-	m.metadataLog.Store(&tp)
+	m.env.SetMetadataLog(tp)
 	if err := m.checkUnique(tp); err != nil {
 		return nil, err
 	}
 	if !slices.Contains(m.partitionDirs(), home) {
-		for _, l := range sortedLogs(home.logs()) {
-			if l.tp != tp {
-				return nil, fmt.Errorf("metadata.log.dir %s holds partitions, such as %s: add it to log.dirs", home.Path, l.tp)
+		for _, l := range partlog.SortLogs(home.Logs()) {
+			if l.TopicPartition() != tp {
+				return nil, fmt.Errorf("metadata.log.dir %s holds partitions, such as %s: add it to log.dirs", home.Path, l.TopicPartition())
 			}
 		}
 	}
@@ -142,7 +142,7 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 		return nil, fmt.Errorf("%w: %s", ErrLogClosed, tp)
 	}
 	if l, ok := m.Log(tp); ok {
-		if err := l.adoptID(topicID, cfg); err != nil {
+		if err := partlog.ControlOf(l).AdoptID(topicID, cfg); err != nil {
 			return nil, err
 		}
 		return l, nil
@@ -151,68 +151,59 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 	if d == nil {
 		return nil, m.partitionDirs()[0].Offline()
 	}
-	l := d.admit(tp, &topicID, cfg, originCreated)
+	l := d.admit(tp, &topicID, cfg, partlog.Created)
 	if err := d.Offline(); err != nil {
-		l.fail(err)
+		partlog.ControlOf(l).Fail(err)
 		return l, nil
 	}
-	l.forgetPredecessors()
-	if _, err := d.ChangeOrDefer(l.makeDir); err != nil && !vfs.IsExhausted(err) && !errors.Is(err, errNameInUse) {
-		l.fail(err)
+	m.forgetPredecessors(l)
+	if _, err := d.ChangeOrDefer(partlog.ControlOf(l).MakeDir); err != nil && !vfs.IsExhausted(err) && !errors.Is(err, errNameInUse) {
+		partlog.ControlOf(l).Fail(err)
 		return nil, err
 	}
 	return l, nil
 }
 
-// createDir creates the log's directory if a full or hung disk has prevented that so far.
-func (l *Log) createDir() error {
-	if l.dirState() != dirPending {
-		return nil
+// ClaimName implements partlog.Owner. It removes the checkpoint entries of an earlier log of that name.
+func (d *logDir) ClaimName(l *Log) error {
+	tp := l.TopicPartition()
+	if d.m.closed.Load() {
+		return fmt.Errorf("%w: %s", ErrLogClosed, tp)
 	}
-	return l.dir().Change(l.makeDir)
-}
-
-// makeDir creates the log's directory with partition.metadata. It runs as a change of the log directory.
-func (l *Log) makeDir() error {
-	if l.dirState() != dirPending { // created meanwhile, or deleted
-		return nil
-	}
-	if l.m.closed.Load() {
-		return fmt.Errorf("%w: %s", ErrLogClosed, l.tp)
-	}
-	l.dir().noteFlushPolicy(l.tp.Topic, l.cfg.Load())
-	if err := cmp.Or(l.dir().Offline(), l.checkNameFree()); err != nil {
+	d.NoteFlushPolicy(tp.Topic, partlog.ViewOf(l).SharedConfig())
+	if err := cmp.Or(d.Offline(), d.CheckNameFree(l)); err != nil || planted.Is(planted.OldPointsKept) {
 		return err
 	}
-	if !planted.Is(planted.OldPointsKept) {
-		if err := l.dir().forgetArrival(l.tp); err != nil {
-			return err
-		}
-	}
-	err := l.m.fs.MkdirAll(l.path)
-	if err == nil {
-		err = ondisk.WriteTopicID(l.m.fs, l.path, *l.topicID.Load())
-	}
-	if err != nil {
-		return l.appendFailed(fmt.Errorf("create %s: %w", l.tp, err))
-	}
-	l.commits.CreatedDir()
-	l.setDirState(dirPresent)
-	return nil
+	return d.forgetArrival(tp)
 }
 
 // forgetPredecessors removes the checkpoint entries of earlier logs with this name from the other directories. One
 // that fails retries at its next checkpoint.
-func (l *Log) forgetPredecessors() {
-	for _, d := range l.m.dirs {
-		if d == l.dir() || d.Offline() != nil || planted.Is(planted.OldPointsKept) {
+func (m *LogManager) forgetPredecessors(l *Log) {
+	tp := l.TopicPartition()
+	for _, d := range m.dirs {
+		if d == dirOf(l) || d.Offline() != nil || planted.Is(planted.OldPointsKept) {
 			continue
 		}
-		if d.setArriving(l.tp, false); d.checkpoints.Lists(l.tp) {
-			_, err := d.ChangeOrDefer(func() error { return d.forget(l.tp) })
-			l.m.logBackgroundError(err)
+		d.setArriving(tp, false)
+		if d.Checkpoints.Lists(tp) {
+			_, err := d.ChangeOrDefer(func() error { return d.forget(tp) })
+			m.env.LogBackgroundError(err)
 		}
 	}
+}
+
+// admit makes the Log of a partition in this directory, and registers it with the manager. It reads nothing.
+// topicID is nil if it is to be read from the directory. createMu is held, or the manager is being opened.
+func (d *logDir) admit(tp TopicPartition, topicID *[16]byte, cfg LogConfig, source partlog.Source) *Log {
+	l := d.NewLog(tp, topicID, cfg, source)
+	d.m.mu.Lock()
+	d.m.logs[tp] = l
+	d.m.mu.Unlock()
+	if source == partlog.FoundUnclean {
+		d.allRecovered.Store(false)
+	}
+	return l
 }
 
 // offlineDir is the first directory that is offline, nil if none is.

@@ -10,6 +10,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 )
 
@@ -32,7 +33,7 @@ func (m *LogManager) Delete(partitions ...TopicPartition) (err error) {
 	for _, tp := range ondisk.SortedPartitions(names) {
 		l, missing := m.toRetire(tp)
 		if err = errors.Join(err, missing); missing == nil {
-			l.setDeleting(true)
+			m.setDeleting(l, true)
 			logs = append(logs, l)
 		}
 	}
@@ -41,8 +42,8 @@ func (m *LogManager) Delete(partitions ...TopicPartition) (err error) {
 		return err
 	}))
 	for _, l := range logs {
-		l.unlist()
-		m.forgetDamage(l.tp, true)
+		m.unlist(l)
+		m.forgetDamage(l.TopicPartition(), true)
 	}
 	return err
 }
@@ -50,13 +51,13 @@ func (m *LogManager) Delete(partitions ...TopicPartition) (err error) {
 // deleteLogs is the part of Delete that needs the disk.
 func deleteLogs(logs []*Log, names map[TopicPartition]string) error {
 	for _, l := range logs {
-		if cfg := l.cfg.Load(); !l.DirOffline() {
-			l.dir().countDeleted(l.Size(), msDuration(cfg.FileDeleteDelayMs))
+		if cfg := l.Config(); !l.DirOffline() {
+			dirOf(l).countDeleted(l.Size(), partlog.MsDuration(cfg.FileDeleteDelayMs))
 			if !cfg.Tiered { // there, the next leader continues
-				l.detachPins(noOffset)
+				partlog.ControlOf(l).DetachPins()
 			}
 		}
-		l.beginRetiring()
+		partlog.ControlOf(l).BeginRetiring()
 	}
 	return byDir(logs, func(d *logDir, logs []*Log) error { return d.renameDeleted(logs, names) }) // a move may just have ended
 }
@@ -69,14 +70,15 @@ func (d *logDir) renameDeleted(logs []*Log, names map[TopicPartition]string) err
 	var delay time.Duration
 	for _, l := range logs {
 		if !slices.Contains(noSpace, l) {
-			l.setDeleting(false)
-			paths, delay = append(paths, filepath.Join(d.Path, names[l.tp])), max(delay, msDuration(l.cfg.Load().FileDeleteDelayMs))
+			d.m.setDeleting(l, false)
+			paths = append(paths, filepath.Join(d.Path, names[l.TopicPartition()]))
+			delay = max(delay, partlog.MsDuration(l.Config().FileDeleteDelayMs))
 		}
 	}
 	d.removeRetired(delay, paths...)
 	if len(noSpace) > 0 {
-		d.deletions.After(disk.SpaceCheckInterval, func() {
-			d.m.logBackgroundError(d.Change(func() error { return d.renameDeleted(noSpace, names) }))
+		d.Deletions.After(disk.SpaceCheckInterval, func() {
+			d.m.env.LogBackgroundError(d.Change(func() error { return d.renameDeleted(noSpace, names) }))
 		})
 	}
 	return err
@@ -87,7 +89,7 @@ func byDir(logs []*Log, f func(*logDir, []*Log) error) (err error) {
 	var dirs []*logDir
 	in := make(map[*logDir][]*Log)
 	for _, l := range logs {
-		d := l.dir()
+		d := dirOf(l)
 		if in[d] = append(in[d], l); len(in[d]) == 1 {
 			dirs = append(dirs, d)
 		}
@@ -110,8 +112,8 @@ func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
 		return "", err
 	}
 	m.forgetDamage(tp, false)
-	if l.dirState() == dirPresent && l.dir().Offline() == nil {
-		dir = filepath.Join(l.dir().Path, name)
+	if partlog.ViewOf(l).DirState() == partlog.DirPresent && !l.DirOffline() {
+		dir = filepath.Join(dirOf(l).Path, name)
 	}
 	return dir, nil
 }
@@ -133,24 +135,26 @@ func (m *LogManager) retireNow(tp TopicPartition, name string) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l, l.dir().Change(func() error {
-		l.beginRetiring()
-		noSpace, err := l.dir().retire([]*Log{l}, map[TopicPartition]string{tp: name})
+	return l, dirOf(l).Change(func() error {
+		partlog.ControlOf(l).BeginRetiring()
+		noSpace, err := dirOf(l).retire([]*Log{l}, map[TopicPartition]string{tp: name})
 		if len(noSpace) > 0 {
-			return l.dir().Fail(fmt.Errorf("rename %s: %w", tp, syscall.ENOSPC))
+			return dirOf(l).Fail(fmt.Errorf("rename %s: %w", tp, syscall.ENOSPC))
 		}
 		return err
 	})
 }
 
-func (l *Log) failAsDeleted() { l.fail(fmt.Errorf("%w: %s was deleted", ErrLogClosed, l.tp)) }
+func failAsDeleted(l *Log) {
+	partlog.ControlOf(l).Fail(fmt.Errorf("%w: %s was deleted", ErrLogClosed, l.TopicPartition()))
+}
 
 // unlist removes the log from the manager, unless another has its name by now.
-func (l *Log) unlist() {
-	l.m.mu.Lock()
-	defer l.m.mu.Unlock()
-	if l.m.logs[l.tp] == l {
-		delete(l.m.logs, l.tp)
+func (m *LogManager) unlist(l *Log) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.logs[l.TopicPartition()] == l {
+		delete(m.logs, l.TopicPartition())
 	}
 }
 
@@ -160,38 +164,27 @@ func (l *Log) unlist() {
 func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) (noSpace []*Log, _ error) {
 	defer func() {
 		for _, l := range logs {
-			l.failAsDeleted()
-			l.unlist()
+			failAsDeleted(l)
+			d.m.unlist(l)
 		}
 	}()
 	if d.Offline() != nil {
 		return nil, nil
 	}
-	resume, err := d.suspendJournal(logs)
+	resume, err := d.SuspendJournal(logs)
 	if err != nil {
 		return nil, err
 	}
 	defer resume()
 	for _, l := range logs {
-		l.failAsDeleted() // first, so that no reader opens files by their old names
-		if err := l.renameDir(filepath.Join(d.Path, names[l.tp])); vfs.IsDiskFull(err) {
+		failAsDeleted(l) // first, so that no reader opens files by their old names
+		if err := partlog.ControlOf(l).RenameDir(filepath.Join(d.Path, names[l.TopicPartition()])); vfs.IsDiskFull(err) {
 			noSpace = append(noSpace, l)
 		} else if err != nil {
-			return nil, d.Fail(fmt.Errorf("rename %s: %w", l.tp, err))
+			return nil, d.Fail(fmt.Errorf("rename %s: %w", l.TopicPartition(), err))
 		}
 	}
 	return noSpace, d.SyncNames()
-}
-
-// removeSegments durably removes the records in a partition's directory, newest first.
-func removeSegments(fsys vfs.FS, dir string) error {
-	files, err := ondisk.ListLogFiles(fsys, dir)
-	for i := len(files.Bases) - 1; i >= 0 && err == nil; i-- {
-		if err = fsys.Remove(filepath.Join(dir, ondisk.OffsetFileName(files.Bases[i])+ondisk.LogSuffix)); err == nil {
-			err = fsys.SyncDir(dir)
-		}
-	}
-	return err
 }
 
 // removeRetired removes the renamed directories of logs that have left this log directory, after a delay.
@@ -201,8 +194,8 @@ func (d *logDir) removeRetired(delay time.Duration, paths ...string) {
 	if len(paths) == 0 {
 		return
 	}
-	d.deletions.After(delay, func() {
-		err := d.forget(d.checkpoints.Names()...)
+	d.Deletions.After(delay, func() {
+		err := d.forget(d.Checkpoints.Names()...)
 		if d.Offline() != nil {
 			return
 		}
@@ -210,11 +203,11 @@ func (d *logDir) removeRetired(delay time.Duration, paths ...string) {
 			if err == nil {
 				d.Remove(0, path)
 			} else if vfs.IsDiskFull(err) { // free the space, but keep the name
-				_ = removeSegments(d.FS, path) // the directory is removed in any case
+				_ = partlog.RemoveSegments(d.FS, path) // the directory is removed in any case
 			}
 		}
 		if err != nil {
-			d.m.logBackgroundError(err)
+			d.m.env.LogBackgroundError(err)
 			d.removeRetired(disk.SpaceCheckInterval, paths...)
 		}
 	})

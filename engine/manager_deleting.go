@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"kserver/engine/internal/partlog"
 )
 
 // While a deletion is deferred, the log's files keep the partition's name. This file keeps a new log of that name apart from them.
@@ -11,16 +13,17 @@ import (
 var errNameInUse = errors.New("the deletion of an earlier log of that name waits for the disk")
 
 // setDeleting adds the log to LogManager.deleting, or removes it.
-func (l *Log) setDeleting(deleting bool) {
-	m := l.m
+func (m *LogManager) setDeleting(l *Log, deleting bool) {
+	tp := l.TopicPartition()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	logs := slices.DeleteFunc(m.deleting[l.tp], func(other *Log) bool { return other == l })
+	logs := slices.DeleteFunc(m.deleting[tp], func(other *Log) bool { return other == l })
 	if deleting {
 		logs = append(logs, l)
 	}
-	if m.deleting[l.tp] = logs; len(logs) == 0 {
-		delete(m.deleting, l.tp)
+	m.deleting[tp] = logs
+	if len(logs) == 0 {
+		delete(m.deleting, tp)
 	}
 }
 
@@ -34,21 +37,21 @@ func (m *LogManager) deletingLogs(tp TopicPartition) []*Log {
 // log must go there too, because after a crash nothing might tell which of the two is the replica.
 func (m *LogManager) deletingIn(tp TopicPartition, topicID [16]byte) *logDir {
 	for _, old := range m.deletingLogs(tp) {
-		if id := old.topicID.Load(); id != nil && *id == topicID && !old.DirOffline() {
-			return old.dir()
+		if id := partlog.ViewOf(old).KnownID(); id != nil && *id == topicID && !old.DirOffline() {
+			return dirOf(old)
 		}
 	}
 	return nil
 }
 
-// checkNameFree fails for a new log while the files at its path may be those of a deleted log.
-func (l *Log) checkNameFree() error {
-	if l.dirState() != dirPending {
+// CheckNameFree fails for a new log while the files at its path may be those of a deleted log.
+func (d *logDir) CheckNameFree(l *Log) error {
+	if partlog.ViewOf(l).DirState() != partlog.DirPending {
 		return nil
 	}
-	for _, old := range l.m.deletingLogs(l.tp) {
-		if switchesDirs := old.stays.Load() < 0; switchesDirs || old.dir() == l.dir() {
-			return fmt.Errorf("%w: %s: %w", ErrStorage, l.tp, errNameInUse)
+	for _, old := range d.m.deletingLogs(l.TopicPartition()) {
+		if partlog.ViewOf(old).SwitchesDirs() || dirOf(old) == d {
+			return fmt.Errorf("%w: %s: %w", ErrStorage, l.TopicPartition(), errNameInUse)
 		}
 	}
 	return nil
@@ -59,7 +62,7 @@ func (d *logDir) countDeleting() (n int) {
 	d.m.mu.RLock()
 	defer d.m.mu.RUnlock()
 	for _, logs := range d.m.deleting {
-		if slices.ContainsFunc(logs, func(l *Log) bool { return l.dir() == d }) {
+		if slices.ContainsFunc(logs, func(l *Log) bool { return dirOf(l) == d }) {
 			n++
 		}
 	}

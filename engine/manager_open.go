@@ -10,6 +10,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 )
 
@@ -21,7 +22,7 @@ func (m *LogManager) openDirs() error {
 	}
 	for _, path := range paths {
 		d := newLogDir(m, path)
-		m.dirs = append(m.dirs, d)
+		m.dirs, m.env.Dirs = append(m.dirs, d), append(m.env.Dirs, d.Dir)
 		err := d.open()
 		if errors.Is(err, ErrLocked) || errors.Is(err, errWrongOwner) || vfs.IsShortage(err) {
 			return err
@@ -209,7 +210,7 @@ func (d *logDir) openLogs() error {
 	if err != nil {
 		return d.Fail(err)
 	}
-	d.truncatedFiles.Store(countTruncated(entries))
+	d.FindTruncated(entries)
 	var retired []string
 	for _, e := range entries {
 		path := filepath.Join(d.Path, e.Name)
@@ -234,15 +235,15 @@ func (d *logDir) openLogs() error {
 			}
 			continue
 		}
-		origin := originFound
-		if slices.Contains(d.arrived, tp) {
-			origin = originBroughtBack
+		source := partlog.FoundClean
+		if d.unclean || slices.Contains(d.arrived, tp) {
+			source = partlog.FoundUnclean
 		}
-		d.admit(tp, nil, foundLogConfig(), origin)
+		d.admit(tp, nil, partlog.FoundLogConfig(), source)
 	}
 	d.removeRetired(0, retired...)
 	if d.unclean {
-		d.recoverer.logs = sortedLogs(d.logs())
+		d.Recoverer.Logs = partlog.SortLogs(d.Logs())
 	}
 	if err := d.noteCleanShutdown(); err != nil {
 		return d.Fail(err)

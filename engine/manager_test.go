@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/testkit"
@@ -243,7 +244,7 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 	// other descriptors are closed when a new one is opened. So check the count after both.
 	check := func(step int32) {
 		t.Helper()
-		if err := m.dirs[0].committer.Flush(); err != nil {
+		if err := m.dirs[0].Committer.Flush(); err != nil {
 			t.Fatal(err)
 		}
 		l := create(t, m, TopicPartition{Topic: "more", Partition: step}, testLogConfig())
@@ -396,16 +397,12 @@ func TestRelaxedLogIsFlushedByCountAndTime(t *testing.T) {
 	cfg.FlushMessages, cfg.FlushMs = 3, 10
 	l := create(t, m, testTP, cfg)
 	heard := make(chan int64, 100)
-	l.SetDurableListener(DurableFuncs{OnDurable: func() { heard <- l.DurableEndOffset() }})
+	l.SetDurableListener(durableFuncs{OnDurable: func() { heard <- l.DurableEndOffset() }})
 	info := appendBatch(t, l, batchSpec{})
 	if end := <-heard; end != info.LastOffset+1 || l.DurableEndOffset() != end {
 		t.Fatalf("durable end %d", end)
 	}
-	flushed := func() int64 {
-		l.viewMu.Lock()
-		defer l.viewMu.Unlock()
-		return l.commits.End()
-	}
+	flushed := partlog.ViewOf(l).SyncedEnd
 	testkit.Quick.WaitFor(t, "a flush by flush.ms", func() bool { return flushed() >= 1 })
 	for range 3 {
 		appendBatch(t, l, batchSpec{})

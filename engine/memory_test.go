@@ -31,7 +31,7 @@ func TestMemoryPerLog(t *testing.T) {
 		for n := range int32(6) {
 			appendBatch(t, l, batchSpec{pid: 4, seq: n, padBytes: 500})
 		}
-		if n := len(l.segmentList()); n != 3 {
+		if n := len(segmentsOf(l)); n != 3 {
 			t.Fatalf("%d segments", n)
 		}
 	}

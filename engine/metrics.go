@@ -1,6 +1,10 @@
 package engine
 
-import "iter"
+import (
+	"iter"
+
+	"kserver/engine/internal/partlog"
+)
 
 // Counts holds the numbers of logs, segments, open files and producers.
 type Counts struct {
@@ -19,23 +23,23 @@ type Counts struct {
 func (m *LogManager) Counts() Counts {
 	logs := m.Logs()
 	c := Counts{Logs: len(logs), OpenFiles: m.OpenFiles(), Shortages: m.fs.Shortages()}
-	c.Producers, c.MaxProducers, c.EvictedProducers = m.producers.Entries(), m.cfg.MaxProducers, m.producers.Evicted()
+	c.Producers, c.MaxProducers, c.EvictedProducers = m.env.Producers.Entries(), m.cfg.MaxProducers, m.env.Producers.Evicted()
 	for _, l := range logs {
-		if l.isLoaded() {
+		if partlog.ViewOf(l).IsLoaded() {
 			c.Loaded++
-			c.Segments += len(l.segmentList())
+			c.Segments += len(partlog.ViewOf(l).SegmentList())
 		}
 	}
 	return c
 }
 
 // BlockedAppends yields each reason for which an append can fail with ErrWouldBlock, and how many have.
-func (m *LogManager) BlockedAppends() iter.Seq2[string, int64] {
-	return func(yield func(string, int64) bool) {
-		for reason := notBlocked + 1; reason < blockReasons; reason++ {
-			if !yield(blockReasonNames[reason], m.blockedAppends[reason].Load()) {
-				return
-			}
-		}
+func (m *LogManager) BlockedAppends() iter.Seq2[string, int64] { return m.env.BlockedAppends() }
+
+// TruncatedFiles returns the number of files with committed records that truncations have saved. It does not block.
+func (m *LogManager) TruncatedFiles() (n int64) {
+	for _, d := range m.dirs {
+		n += d.TruncatedFiles()
 	}
+	return n
 }

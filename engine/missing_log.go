@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 )
 
 // findMissing creates a placeholder log for each partition whose directory is gone although the
@@ -17,9 +18,9 @@ import (
 // A deleted partition has no directory either. It is recognized by its renamed directory, which
 // remains for a while. The entries of an unfinished move are kept, because finishMoves needs them.
 func (d *logDir) findMissing() {
-	var missing []*Log
-	for _, tp := range ondisk.SortedPartitions(d.checkpoints.All()) {
-		end := d.checkpoints.Get(tp).RecoveryPoint
+	var missing []TopicPartition
+	for _, tp := range ondisk.SortedPartitions(d.Checkpoints.All()) {
+		end := d.Checkpoints.Get(tp).RecoveryPoint
 		if d.m.logs[tp] != nil || end == 0 {
 			continue
 		}
@@ -27,18 +28,19 @@ func (d *logDir) findMissing() {
 		if d.retired.Of(tp) != nil && future < 0 || slices.Contains(d.givenUpLogs(), tp) {
 			continue
 		}
-		l := d.admit(tp, nil, foundLogConfig(), originPlaceholder)
+		l := partlog.ControlOf(d.admit(tp, nil, partlog.FoundLogConfig(), partlog.Placeholder))
 		if future >= 0 {
-			l.fail(fmt.Errorf("%w: %s was moving to %s from a log directory that is missing or offline", ErrStorage, tp, d.futures[future].path))
+			l.Fail(fmt.Errorf("%w: %s was moving to %s from a log directory that is missing or offline", ErrStorage, tp, d.futures[future].path))
 		} else {
-			l.fail(fmt.Errorf("%w: %w: %s is missing, but offsets below %d were durable", ErrStorage, ErrCorrupt, l.path, end))
+			path := filepath.Join(d.Path, tp.String())
+			l.Fail(fmt.Errorf("%w: %w: %s is missing, but offsets below %d were durable", ErrStorage, ErrCorrupt, path, end))
 		}
-		missing = append(missing, l)
+		missing = append(missing, tp)
 	}
 	if len(missing) > 0 {
 		d.Logger.Error("partitions are offline: their directories are missing. Restore them and restart. To recreate a partition "+
 			"without its records, create an empty directory <topic>-<partition>"+ondisk.DeleteDirSuffix+" and restart",
-			"dir", d.Path, "partitions", len(missing), "first", missing[0].tp.String())
+			"dir", d.Path, "partitions", len(missing), "first", missing[0].String())
 	}
 }
 
@@ -62,7 +64,7 @@ func (m *LogManager) restoreStray(tp TopicPartition, topicID [16]byte) error {
 			if id, ok, err := ondisk.ReadTopicID(m.fs, stray); err != nil || !ok || id != topicID {
 				continue
 			}
-			if _, err := d.bringBack(tp, name, foundLogConfig()); err != nil {
+			if _, err := d.bringBack(tp, name, partlog.FoundLogConfig()); err != nil {
 				return err
 			}
 			m.logger.Info("restored a stray log: its topic is in the metadata again",
@@ -82,5 +84,5 @@ func (d *logDir) bringBack(tp TopicPartition, name string, cfg LogConfig) (*Log,
 	if err := d.SyncNames(); err != nil {
 		return nil, err
 	}
-	return d.admit(tp, nil, cfg, originBroughtBack), nil
+	return d.admit(tp, nil, cfg, partlog.FoundUnclean), nil
 }

@@ -32,7 +32,7 @@ var modelOps = []modelOp{
 	{"overlap", 8, (*walk).overlap},
 	{"background", 6, func(w *walk, _ *Log, _ *modelPartition) error { return w.elapse(oneOf(w, 0, time.Second)) }},
 	{"two minutes", 1, func(w *walk, _ *Log, _ *modelPartition) error { return w.elapse(2 * time.Minute) }},
-	{"renew", 1, func(_ *walk, l *Log, _ *modelPartition) error { l.dir().committer.Renew(); return l.dir().Offline() }},
+	{"renew", 1, func(_ *walk, l *Log, _ *modelPartition) error { dirOf(l).Committer.Renew(); return dirOf(l).Offline() }},
 	{"checkpoint", 1, func(w *walk, _ *Log, _ *modelPartition) error { return w.m.Checkpoint() }},
 	{"configure", 2, (*walk).configure},
 	{"seal", 2, func(_ *walk, l *Log, _ *modelPartition) error { return l.Seal() }},
@@ -170,9 +170,9 @@ func (w *walk) appendAsFollower(l *Log, p *modelPartition) error {
 // commit runs the commit rounds, and the keeper only now and then, so that the journal fills up.
 func (w *walk) commit(l *Log, _ *modelPartition) error {
 	for _, d := range w.m.dirs {
-		d.committer.Turn()
+		d.Committer.Turn()
 	}
-	if w.m.cfg.JournalBytes > 0 && l.dir().committer.Stats().Journal.Size == 0 {
+	if w.m.cfg.JournalBytes > 0 && dirOf(l).Committer.Stats().Journal.Size == 0 {
 		w.m.Step()
 	}
 	return nil
@@ -183,7 +183,7 @@ func (w *walk) overlap(l *Log, p *modelPartition) (err error) {
 	w.device.holds = true
 	for rounds := 0; err == nil && len(w.device.held) == rounds; rounds++ {
 		err = w.appendAsLeader(l, p)
-		l.dir().committer.Turn()
+		dirOf(l).Committer.Turn()
 	}
 	w.device.release(w.rand)
 	return err
@@ -289,7 +289,7 @@ func (w *walk) repair(l *Log, p *modelPartition) error {
 	if w.m.Step(); err == nil && w.chance(2) {
 		p.minStart = 0
 		err = w.m.FinishRepair(l, false)
-	} else if l.oldCopy() != nil {
+	} else if oldCopyOf(l) != nil {
 		_, undoErr := w.m.UndoRepair(l, false)
 		err = errors.Join(err, undoErr)
 	}
@@ -307,9 +307,9 @@ func (w *walk) firstCopy(l *Log, p *modelPartition) error {
 }
 
 func (w *walk) delete(l *Log, p *modelPartition) error {
-	delete(w.live, l.tp)
-	w.deleted[l.tp] = p
-	return w.m.Delete(l.tp)
+	delete(w.live, l.TopicPartition())
+	w.deleted[l.TopicPartition()] = p
+	return w.m.Delete(l.TopicPartition())
 }
 
 // stop shuts the node down cleanly, which makes all records durable.
@@ -330,7 +330,7 @@ func (w *walk) stop() error {
 // adopt replaces the partition with a directory from Kafka, which an operator has moved here. Compaction has
 // left gaps between its segments, and no checkpoint lists it.
 func (w *walk) adopt(l *Log, p *modelPartition) error {
-	tp, dir := l.tp, filepath.Join(oneOf(w, modelDirs...), l.tp.String())
+	tp, dir := l.TopicPartition(), filepath.Join(oneOf(w, modelDirs...), l.TopicPartition().String())
 	if err := errors.Join(w.delete(l, p), w.m.Checkpoint(), w.stop()); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -108,8 +109,8 @@ func (w *walk) inject(within int) {
 // observe raises the acknowledged offsets to what the logs have promised.
 func (w *walk) observe() {
 	for tp, p := range w.live {
-		if l, ok := w.m.Log(tp); ok && l.isLoaded() && l.Err() == nil && !w.m.UnderRepair(tp) {
-			if end := l.commits.End(); end > p.acked {
+		if l, ok := w.m.Log(tp); ok && partlog.ViewOf(l).IsLoaded() && l.Err() == nil && !w.m.UnderRepair(tp) {
+			if end := partlog.ViewOf(l).SyncedEnd(); end > p.acked {
 				p.acked, p.reused = end, false
 			}
 		}
@@ -195,9 +196,9 @@ func (w *walk) open() (err error) {
 	if err := w.offline(); err != nil {
 		return err
 	}
-	for _, l := range sortedLogs(w.m.Logs()) {
+	for _, l := range partlog.SortLogs(w.m.Logs()) {
 		if err := w.discardStray(l); err != nil {
-			return fmt.Errorf("%s: %w", l.tp, err)
+			return fmt.Errorf("%s: %w", l.TopicPartition(), err)
 		}
 	}
 	for _, tp := range slices.SortedFunc(maps.Keys(w.live), TopicPartition.Compare) {
@@ -230,23 +231,23 @@ func (w *walk) offline() error {
 // that starts later or has gaps: its replica may have been assigned to the broker again.
 func (w *walk) discardStray(l *Log) error {
 	id, known := l.TopicID()
-	if p := w.live[l.tp]; p != nil && !p.reused && (id == p.id || !known) {
+	if p := w.live[l.TopicPartition()]; p != nil && !p.reused && (id == p.id || !known) {
 		return nil
 	}
-	if p := w.deleted[l.tp]; p != nil && w.live[l.tp] == nil && id == p.id && l.Load() == nil {
+	if p := w.deleted[l.TopicPartition()]; p != nil && w.live[l.TopicPartition()] == nil && id == p.id && l.Load() == nil {
 		l.SetConfig(p.cfg)
 		if err := p.matches(l); err != nil {
 			return fmt.Errorf("deleted log: %w", err)
 		}
 	}
-	w.note("delete the stray %s", l.tp)
-	return w.m.Delete(l.tp)
+	w.note("delete the stray %s", l.TopicPartition())
+	return w.m.Delete(l.TopicPartition())
 }
 
 // reopen checks a log after a start. What it has then counts as acknowledged.
 func (w *walk) reopen(tp TopicPartition, p *modelPartition) error {
 	l, err := w.m.Reopen(tp, p.id, p.cfg)
-	if err == nil && l.oldCopy() != nil {
+	if err == nil && oldCopyOf(l) != nil {
 		l, err = w.m.UndoRepair(l, false)
 	}
 	if err != nil || w.chance(4) && p.acked == p.end() && len(p.records) > 0 { // some logs are left to the background recovery

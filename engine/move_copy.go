@@ -7,6 +7,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/disk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
@@ -18,16 +19,18 @@ import (
 // A segment's bytes are never overwritten, so its copy is valid for as long as the segment is in the log
 // and is not shorter than the copy. This covers truncation, retention and compaction.
 type futureLog struct {
-	log      *Log
+	m        *LogManager
+	log      partlog.Moving
+	tp       TopicPartition
 	from, to *logDir
 	path     string
 	promised int64 // the log's size when the move was requested
 	began    time.Time
 
-	segments  []*segment.Copy // one for each segment that the log had when the pass began
-	next      int             // the first of segments that this pass has not finished
-	passBytes int64           // what this pass had to copy when it began
-	copied    copyState       // its files other than segments are durable in the copy
+	segments  []*segment.Copy   // one for each segment that the log had when the pass began
+	next      int               // the first of segments that this pass has not finished
+	passBytes int64             // what this pass had to copy when it began
+	copied    partlog.CopyState // its files other than segments are durable in the copy
 	buf       []byte
 
 	size, end   int64 // of the copy: its bytes, and the offset after its last batch
@@ -42,12 +45,11 @@ type futureLog struct {
 const caughtUpBytes = 4 << 20
 
 // newFutureLog durably creates the directory for the copy of a log.
-func newFutureLog(l *Log, to *logDir) (*futureLog, error) {
-	from, fsys := l.dir(), l.m.fs
-	f := &futureLog{log: l, from: from, to: to, path: futurePath(l.tp, from, to), promised: l.Size()}
-	f.copied.firstCopy = noFirstCopy
+func newFutureLog(m *LogManager, l *Log, to *logDir) (*futureLog, error) {
+	tp, from, fsys := l.TopicPartition(), dirOf(l), m.fs
+	f := &futureLog{m: m, log: partlog.MovingOf(l), tp: tp, from: from, to: to, path: futurePath(tp, from, to), promised: l.Size()}
 	// Leftovers of an earlier move must not be taken for parts of this one.
-	if err := errors.Join(from.discardDir(l.tp, departedPath(l.tp, from, to), 0), to.discardDir(l.tp, f.path, 0)); err != nil {
+	if err := errors.Join(from.discardDir(tp, departedPath(tp, from, to), 0), to.discardDir(tp, f.path, 0)); err != nil {
 		return nil, err
 	}
 	err := fsys.MkdirAll(f.path)
@@ -63,35 +65,31 @@ func (f *futureLog) writeFailed(err error) error {
 	case err == nil:
 		return nil
 	case vfs.IsDiskFull(err), disk.IsFailure(err):
-		return f.to.WriteFailed(fmt.Errorf("copy of %s: %w", f.log.tp, err))
+		return f.to.WriteFailed(fmt.Errorf("copy of %s: %w", f.tp, err))
 	}
-	return fmt.Errorf("%w: copy of %s: %w", ErrStorage, f.log.tp, err)
+	return fmt.Errorf("%w: copy of %s: %w", ErrStorage, f.tp, err)
 }
 
 // begin prepares the log for being copied. Compaction pauses, because it would make copied segments
 // obsolete.
 func (f *futureLog) begin() error {
 	l := f.log
-	if err := l.Load(); err != nil {
+	if err := l.Prepare(); err != nil {
 		return err
 	}
-	if err := l.createDir(); err != nil {
-		return err
-	}
-	l.m.mover.copying.Store(l)
-	l.cleanAborts.Add(1)
-	f.began = l.m.cfg.Clock.Now()
-	l.m.logger.Info("moving a log to another log directory", "topic", l.tp.Topic, "partition", l.tp.Partition,
-		"from", f.from.Path, "to", f.to.Path, "bytes", l.Size())
+	f.m.mover.copying.Store(l.Log)
+	l.AbortCleaning()
+	f.began = f.m.cfg.Clock.Now()
+	l.Logger().Info("moving a log to another log directory", "from", f.from.Path, "to", f.to.Path, "bytes", l.Size())
 	return nil
 }
 
 // advance copies about n bytes. caughtUp means that it has finished a short pass.
 func (f *futureLog) advance(n int64) (caughtUp bool, err error) {
 	if f.next == len(f.segments) {
-		state, err := f.log.stateToCopy()
+		state, err := f.log.State()
 		if err == nil {
-			err = f.beginPass(state.segments)
+			err = f.beginPass(state.Segments)
 		}
 		if err != nil {
 			return false, err
@@ -100,18 +98,19 @@ func (f *futureLog) advance(n int64) (caughtUp bool, err error) {
 	c := f.segments[f.next]
 	err = f.copyChunk(c, n)
 	if err == nil && c.Left() == 0 {
-		if f.next++; f.next < len(f.segments) {
+		f.next++
+		if f.next < len(f.segments) {
 			err = f.syncSegment(c)
 		}
 	}
 	if errors.Is(err, index.ErrDamaged) {
-		if err = f.log.repairTxnIndexes(c.From.Base); err == nil {
+		if err = f.log.RepairTxnIndexes(c.From.Base); err == nil {
 			err = segment.ErrGone
 		}
 	}
 	if errors.Is(err, segment.ErrGone) { // the next pass finds out what has changed
 		f.next = len(f.segments)
-		return false, errMoveLater
+		return false, partlog.ErrMoveLater
 	}
 	f.skipComplete()
 	return f.next == len(f.segments) && f.passBytes <= caughtUpBytes, err
@@ -140,7 +139,7 @@ func (f *futureLog) beginPass(segments []*segment.Segment) error {
 	for i, s := range segments {
 		c := valid[s]
 		if c == nil {
-			c = s.NewCopy(f.path, f.log.cfg.Load().IndexIntervalBytes)
+			c = s.NewCopy(f.path, f.log.SharedConfig().IndexIntervalBytes)
 		}
 		c.Extend(i+1 < len(segments))
 		f.passBytes += c.Left()
@@ -156,9 +155,10 @@ func (f *futureLog) copyChunk(c *segment.Copy, n int64) error {
 		return nil
 	}
 	b, bad, err := c.Read(&f.buf, n)
-	if err = f.log.readFailed(err); err != nil {
+	if err != nil {
+		err = f.log.ReadError(err)
 		if errors.Is(err, ErrCorrupt) {
-			f.log.reportDamage(c.From, bad, c.End(), err)
+			f.m.scrub.Report(f.log.Log, c.From, bad, c.End(), err)
 		}
 		return err
 	}
@@ -178,12 +178,12 @@ func (f *futureLog) copyChunk(c *segment.Copy, n int64) error {
 func (f *futureLog) syncSegment(c *segment.Copy) error {
 	aborted, err := c.From.Txns.Entries()
 	if err != nil {
-		return f.log.readFailed(err)
+		return f.log.ReadError(err)
 	}
 	written := time.UnixMilli(c.From.FirstWrite())
 	if c.Size() > 0 {
 		if written, err = c.From.LastWrite(); err != nil {
-			return f.log.readFailed(err)
+			return f.log.ReadError(err)
 		}
 	}
 	return f.writeFailed(c.Sync(aborted, written))
@@ -202,5 +202,5 @@ func (f *futureLog) discard() {
 	if f.committed || f.to.Offline() != nil {
 		return // the next startup handles it
 	}
-	f.log.m.logBackgroundError(errors.Join(f.to.forgetArrival(f.log.tp), f.to.discardDir(f.log.tp, f.path, 0)))
+	f.m.env.LogBackgroundError(errors.Join(f.to.forgetArrival(f.tp), f.to.discardDir(f.tp, f.path, 0)))
 }

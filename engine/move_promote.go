@@ -10,6 +10,7 @@ import (
 	"kserver/engine/index"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
@@ -25,81 +26,76 @@ import (
 // finishMoves recognizes. Appends to the log, and commits in the source directory, wait only for the
 // last bytes to be copied and for the first two renames.
 //
-// Errors: errMoveLater, ErrStorage, ErrCorrupt, ErrLogClosed.
+// Errors: partlog.ErrMoveLater, ErrStorage, ErrCorrupt, ErrLogClosed.
 func (f *futureLog) promote() error {
-	l, m := f.log, f.log.m
+	l, m := f.log, f.m
 	// From here on the log is changed only by appends, and they bypass the journal.
-	if m.cleaner.working(l) {
-		return errMoveLater
+	if m.cleaner.Working(l.Log) {
+		return partlog.ErrMoveLater
 	}
-	err := l.whileAlone(f.promoteAlone)
+	err := l.WhileAlone(f.promoteAlone)
 	if errors.Is(err, index.ErrDamaged) {
-		if err = l.repairTxnIndexes(f.segments[f.next].From.Base); err == nil {
-			err = errMoveLater
+		if err = l.RepairTxnIndexes(f.segments[f.next].From.Base); err == nil {
+			err = partlog.ErrMoveLater
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if l.cfg.Load().erasesInTime() { // no later erasure reaches that journal
-		f.from.renewJournal()
+	if l.SharedConfig().ErasesInTime() { // no later erasure reaches that journal
+		f.from.RenewJournal()
 	}
-	m.logBackgroundError(errors.Join(
-		f.from.discardDir(l.tp, departedPath(l.tp, f.from, f.to), l.cfg.Load().FileDeleteDelayMs), f.to.forgetArrival(l.tp)))
+	m.env.LogBackgroundError(errors.Join(
+		f.from.discardDir(f.tp, departedPath(f.tp, f.from, f.to), l.SharedConfig().FileDeleteDelayMs), f.to.forgetArrival(f.tp)))
 	return nil
 }
 
-// promoteAlone is the part of promote that runs in Log.whileAlone.
+// promoteAlone is the part of promote that runs in Moving.WhileAlone.
 func (f *futureLog) promoteAlone() error {
 	l := f.log
-	if len(l.m.deletingLogs(l.tp)) > 0 { // another log may have the name in the target
-		return errMoveLater
+	if len(f.m.deletingLogs(f.tp)) > 0 { // another log may have the name in the target
+		return partlog.ErrMoveLater
 	}
-	resume, err := l.suspendJournal() // or a replay would recreate the log in the source directory
+	resume, err := f.from.SuspendJournal([]*Log{l.Log}) // or a replay would recreate the log in the source directory
 	if err != nil {
 		return err
 	}
 	defer resume()
-	if err := f.from.committer.Flush(); err != nil { // so that the journal no longer refers to the log
+	if err := f.from.Committer.Flush(); err != nil { // so that the journal no longer refers to the log
 		return err
 	}
-	f.to.noteFlushPolicy(l.tp.Topic, l.cfg.Load())
+	f.to.NoteFlushPolicy(f.tp.Topic, l.SharedConfig())
 	if err := f.prepare(); err != nil {
 		return err
 	}
-	end, err := l.whileStopped(f.switchDirs)
+	end, err := l.WhileStopped(f.switchDirs)
 	if err != nil {
 		return err
 	}
-	if err := f.to.Offline(); err != nil { // its committer may have failed its logs before this one arrived
-		l.fail(err)
-		return err
-	}
-	l.advanceDurable(end)
-	return nil
+	return l.Finish(end)
 }
 
 // prepare does all that can be done while appends continue.
 func (f *futureLog) prepare() error {
 	l := f.log
-	for _, at := range f.copied.snapshots { // of an earlier attempt: the log may have been truncated since
-		if err := l.m.fs.Remove(snapshotPath(f.path, at)); err != nil {
+	for _, at := range f.copied.Snapshots { // of an earlier attempt: the log may have been truncated since
+		if err := f.m.fs.Remove(partlog.SnapshotPath(f.path, at)); err != nil {
 			return f.writeFailed(err)
 		}
 	}
-	f.copied.snapshots = nil
+	f.copied.Snapshots = nil
 	catchUp := func() error {
-		state, err := l.stateToCopy()
+		state, err := l.State()
 		if err != nil {
 			return err
 		}
 		return f.catchUp(state)
 	}
 	id, _ := l.TopicID() // a log that was created or reopened has one
-	if err := ondisk.WriteTopicID(l.m.fs, f.path, id); err != nil {
+	if err := ondisk.WriteTopicID(f.m.fs, f.path, id); err != nil {
 		return f.writeFailed(err)
 	}
-	if err := (&disk.SyncTarget{Path: filepath.Join(f.path, ondisk.PartitionMetadataFile)}).Sync(l.m.fs); err != nil {
+	if err := (&disk.SyncTarget{Path: filepath.Join(f.path, ondisk.PartitionMetadataFile)}).Sync(f.m.fs); err != nil {
 		return f.writeFailed(err)
 	}
 	if err := f.copyRemote(); err != nil {
@@ -109,18 +105,18 @@ func (f *futureLog) prepare() error {
 		return err
 	}
 	offsets := ondisk.LogOffsets{
-		RecoveryPoint: f.segments[len(f.segments)-1].End(), LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load(),
-		Cleaned: f.from.cleanedTo(l.tp),
+		RecoveryPoint: f.segments[len(f.segments)-1].End(), LogStart: l.CheckpointStart(), HighWatermark: l.HighWatermark(),
+		Cleaned: f.from.CleanedTo(f.tp),
 	}
-	if err := f.to.noteArrival(l.tp, offsets, l.Err); err != nil {
+	if err := f.to.noteArrival(f.tp, offsets, l.Err); err != nil {
 		return err
 	}
 	return catchUp()
 }
 
 // catchUp makes the copy equal to state, durably.
-func (f *futureLog) catchUp(state copyState) error {
-	if err := f.beginPass(state.segments); err != nil {
+func (f *futureLog) catchUp(state partlog.CopyState) error {
+	if err := f.beginPass(state.Segments); err != nil {
 		return err
 	}
 	for ; f.next < len(f.segments); f.next++ {
@@ -141,57 +137,57 @@ func (f *futureLog) catchUp(state copyState) error {
 
 // copySmallFiles durably copies the producer snapshots, the leader epochs and the first-copy mark, as far
 // as they have changed since the last call.
-func (f *futureLog) copySmallFiles(state copyState) (err error) {
-	l, fsys := f.log, f.log.m.fs
-	work := checkpointWork{files: []disk.SyncTarget{{Dir: f.path}}}
+func (f *futureLog) copySmallFiles(state partlog.CopyState) (err error) {
+	fsys := f.m.fs
+	files := []disk.SyncTarget{{Dir: f.path}}
 	write := func(name string, b []byte) error {
-		work.files = append(work.files, disk.SyncTarget{Path: filepath.Join(f.path, name)})
+		files = append(files, disk.SyncTarget{Path: filepath.Join(f.path, name)})
 		return vfs.WriteFile(fsys, filepath.Join(f.path, name), b)
 	}
-	for _, at := range state.snapshots {
-		i, copied := slices.BinarySearch(f.copied.snapshots, at)
+	for _, at := range state.Snapshots {
+		i, copied := slices.BinarySearch(f.copied.Snapshots, at)
 		if copied {
 			continue
 		}
 		name := ondisk.OffsetFileName(at) + ondisk.SnapshotSuffix
-		b, err := vfs.ReadFile(fsys, filepath.Join(f.from.Path, l.tp.String(), name), ondisk.MaxCheckpointBytes)
+		b, err := vfs.ReadFile(fsys, filepath.Join(f.from.Path, f.tp.String(), name), ondisk.MaxCheckpointBytes)
 		if vfs.IsNotExist(err) { // deleted meanwhile
 			continue
 		}
 		if err != nil {
-			return l.readFailed(err)
+			return f.log.ReadError(err)
 		}
 		if err := write(name, b); err != nil {
 			return f.writeFailed(err)
 		}
-		f.copied.snapshots = slices.Insert(f.copied.snapshots, i, at)
+		f.copied.Snapshots = slices.Insert(f.copied.Snapshots, i, at)
 	}
-	if !bytes.Equal(state.epochs, f.copied.epochs) {
-		err = write(ondisk.LeaderEpochFile, state.epochs)
+	if !bytes.Equal(state.Epochs, f.copied.Epochs) {
+		err = write(ondisk.LeaderEpochFile, state.Epochs)
 	}
 	switch {
-	case err != nil, state.firstCopy == f.copied.firstCopy:
-	case state.firstCopy == noFirstCopy:
+	case err != nil, bytes.Equal(state.FirstCopy, f.copied.FirstCopy):
+	case state.FirstCopy == nil:
 		err = fsys.Remove(filepath.Join(f.path, ondisk.FirstCopyFile))
 	default:
-		err = write(ondisk.FirstCopyFile, firstCopyMark(state.firstCopy))
+		err = write(ondisk.FirstCopyFile, state.FirstCopy)
 	}
 	if err == nil {
-		err = work.sync(f.to)
+		err = f.to.SyncFiles(files)
 	}
-	f.copied.epochs, f.copied.firstCopy = state.epochs, state.firstCopy
+	f.copied.Epochs, f.copied.FirstCopy = state.Epochs, state.FirstCopy
 	return f.writeFailed(err)
 }
 
 // switchDirs completes the copy of the stopped log, and renames both directories.
-func (f *futureLog) switchDirs(state copyState) error {
+func (f *futureLog) switchDirs(state partlog.CopyState) error {
 	if err := f.catchUp(state); err != nil {
 		return err
 	}
-	if err := errors.Join(f.log.movable(), f.to.Offline()); err != nil {
+	if err := errors.Join(f.m.movable(f.log.Log), f.to.Offline()); err != nil {
 		return err
 	}
-	return segment.Replace(state.segments, f.renameDirs)
+	return segment.Replace(state.Segments, f.renameDirs)
 }
 
 // renameDirs renames both directories, and installs the copy.
@@ -200,7 +196,7 @@ func (f *futureLog) renameDirs() (err error) {
 		return err
 	}
 	l := f.log
-	fsys, path := l.m.fs, filepath.Join(f.to.Path, l.tp.String())
+	fsys, path := f.m.fs, filepath.Join(f.to.Path, f.tp.String())
 	if err = fsys.Rename(f.path, path); err == nil {
 		err = fsys.SyncDir(f.to.Path)
 	}
@@ -212,14 +208,14 @@ func (f *futureLog) renameDirs() (err error) {
 		segments[i] = c.Finish(path)
 	}
 	f.segments = nil
-	l.relocate(f.to, segments, f.copied.snapshots)
+	l.Relocate(f.to.Dir, segments, f.copied.Snapshots)
 	return nil
 }
 
 // renameSource commits the move.
 func (f *futureLog) renameSource() error {
-	l, fsys := f.log, f.log.m.fs
-	err := fsys.Rename(l.path, departedPath(l.tp, f.from, f.to))
+	fsys, path := f.m.fs, filepath.Join(f.from.Path, f.tp.String())
+	err := fsys.Rename(path, departedPath(f.tp, f.from, f.to))
 	if vfs.IsDiskFull(err) {
 		return f.from.WriteFailed(err)
 	}
@@ -228,23 +224,20 @@ func (f *futureLog) renameSource() error {
 		err = fsys.SyncDir(f.from.Path)
 	}
 	if err != nil {
-		return f.from.Fail(fmt.Errorf("rename %s: %w", l.path, err))
+		return f.from.Fail(fmt.Errorf("rename %s: %w", path, err))
 	}
 	return nil
 }
 
-// copyRemote gives the copy the log's remote part, which does not change during Log.whileAlone.
-func (f *futureLog) copyRemote() (err error) {
-	l := f.log
-	var part *ondisk.RemotePart
-	if r := l.tier.remote(); r != nil && !r.presumed {
-		if part, err = ondisk.ReadRemotePart(l.m.fs, filepath.Join(f.from.Path, l.tp.String())); err != nil {
-			return l.readFailed(err)
-		}
+// copyRemote gives the copy the log's remote part.
+func (f *futureLog) copyRemote() error {
+	part, err := f.log.RemotePart()
+	if err != nil {
+		return err
 	}
 	if part == nil && !f.copiedRemote {
 		return nil
 	}
 	f.copiedRemote = true
-	return f.writeFailed(storeRemotePart(l.m.fs, f.path, part))
+	return f.writeFailed(ondisk.StoreRemotePart(f.m.fs, f.path, part))
 }

@@ -71,7 +71,7 @@ func (m *LogManager) finishMoves() {
 			_ = v.to.Fail(err)
 			continue
 		}
-		m.logBackgroundError(v.from.discardDir(v.tp, departedPath(v.tp, v.from, v.to), 0))
+		m.env.LogBackgroundError(v.from.discardDir(v.tp, departedPath(v.tp, v.from, v.to), 0))
 	}
 }
 
@@ -102,11 +102,12 @@ func (m *LogManager) resumeMoves() {
 	for _, d := range m.dirs {
 		for _, f := range d.futures {
 			l, ok := m.Log(f.tp)
-			if d.Offline() != nil || ok && (l.Err() != nil || l.dir().Offline() != nil) {
+			logOffline := ok && (l.Err() != nil || l.DirOffline())
+			if d.Offline() != nil || logOffline {
 				continue
 			}
 			err := d.discardDir(f.tp, f.path, 0)
-			if ok && err == nil && l.dir() != d {
+			if ok && err == nil && dirOf(l) != d {
 				err = m.moveLog(l, d.Path, true)
 			}
 			if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 )
@@ -176,7 +177,7 @@ func TestMoveEndsWithoutSuccess(t *testing.T) {
 		"moved back":   {func(x *moveFixture) { x.must(x.m.MoveLog(x.l, "/a")) }, 0},
 		"target fills": {func(x *moveFixture) { x.fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "/b/*/*", Err: syscall.ENOSPC}) }, 1},
 		"damage": {func(x *moveFixture) {
-			f, err := x.mem.OpenReadWrite(x.l.segmentList()[4].Path(), false)
+			f, err := x.mem.OpenReadWrite(segmentsOf(x.l)[4].Path(), false)
 			x.must(err)
 			_, err = f.WriteAt([]byte{0xff}, 300)
 			x.must(errors.Join(err, f.Close()))
@@ -248,11 +249,11 @@ func TestMoveWaitsForItsListener(t *testing.T) {
 	}
 	x.m.SetBrokerEpoch(2)
 	x.append(3)
-	if x.run(20 * time.Second); g.asked == 0 || g.ended > 0 || !x.l.Switching() || x.l.Dir() != "/a" {
+	if x.run(20 * time.Second); g.asked == 0 || g.ended > 0 || !Switching(x.l) || x.l.Dir() != "/a" {
 		t.Fatalf("%+v, in %s", g, x.l.Dir())
 	}
 	g.open = true
-	if x.expectOnlyIn("/b"); g.ended != 1 || x.l.Switching() {
+	if x.expectOnlyIn("/b"); g.ended != 1 || Switching(x.l) {
 		t.Fatalf("%+v", g)
 	}
 }
@@ -314,7 +315,7 @@ func TestMoveOfACompactedLog(t *testing.T) {
 	}
 	put()
 	x.must(x.m.RunCompaction())
-	cleaned, cleanings := x.l.dir().cleanedTo(testTP), x.m.CleanerStats().Cleanings
+	cleaned, cleanings := dirOf(x.l).CleanedTo(testTP), x.m.CleanerStats().Cleanings
 	put()
 	put()
 	want := readAll(t, x.l, 30)
@@ -322,7 +323,7 @@ func TestMoveOfACompactedLog(t *testing.T) {
 	x.run(time.Second)
 	x.must(x.m.RunCompaction()) // paused
 	x.expectOnlyIn("/b")
-	if got := x.l.dir().cleanedTo(testTP); cleaned == 0 || got != cleaned || !bytes.Equal(readAll(t, x.l, 30), want) {
+	if got := dirOf(x.l).CleanedTo(testTP); cleaned == 0 || got != cleaned || !bytes.Equal(readAll(t, x.l, 30), want) {
 		t.Fatalf("compacted up to %d, and to %d before the move", got, cleaned)
 	}
 	if x.must(x.m.RunCompaction()); x.m.CleanerStats().Cleanings == cleanings {
@@ -341,7 +342,7 @@ func TestNameIsReusedInAnotherDirectory(t *testing.T) {
 			x.m.PreferDir(tp, dir)
 			x.l, x.seq = create(t, x.m, tp, testLogConfig()), 0
 			if !journaled {
-				_, err := x.l.suspendJournal()
+				_, err := dirOf(x.l).SuspendJournal([]*Log{x.l})
 				x.must(err)
 			}
 			x.append(1)
@@ -502,7 +503,7 @@ func (c *moveCrash) check(mem *vfs.Mem) error {
 		if start < c.start || skipped+len(got) < c.durable || !bytes.HasPrefix(c.written[skipped:], got) {
 			return fmt.Errorf("%d bytes from offset %d; %d bytes from offset %d were acknowledged", len(got), start, c.durable-skipped, c.start)
 		}
-		txns, err := l.AbortedTxns(0, noOffset)
+		txns, err := l.AbortedTxns(0, partlog.NoOffset)
 		if n, _ := slices.BinarySearch(c.aborted, l.LogEndOffset()); err != nil || len(txns) != n {
 			return fmt.Errorf("aborted transactions %v, markers at %v: %v", txns, c.aborted[:n], err)
 		}

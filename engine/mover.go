@@ -13,6 +13,7 @@ import (
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/internal/throttle"
 )
@@ -42,8 +43,6 @@ type mover struct {
 	listMu sync.Mutex // never held during I/O
 	listed []listedMove
 
-	alone sync.Mutex // held during Log.whileAlone
-
 	// copying is the log whose move has begun, and switching the same log during the last step of the move.
 	copying, switching atomic.Pointer[Log]
 
@@ -71,9 +70,6 @@ const (
 	// moveRetry is the pause before a move checks again what it is waiting for.
 	moveRetry = 20 * time.Millisecond
 )
-
-// errMoveLater means that a move cannot take its next step now.
-var errMoveLater = errors.New("the move must wait")
 
 func newMover(m *LogManager) *mover {
 	v := &mover{m: m, futures: make(map[TopicPartition]*futureLog), promised: make(map[*logDir]int64)}
@@ -110,25 +106,25 @@ func (m *LogManager) MoveLog(l *Log, dir string) error { return m.moveLog(l, dir
 // takes up space. Each step checks the reserve anyway.
 func (m *LogManager) moveLog(l *Log, dir string, resumed bool) error {
 	to := m.partitionDir(dir)
-	if to == nil || !NameFitsMove(l.tp) {
-		return fmt.Errorf("engine: %s cannot move to %s", l.tp, dir)
+	if to == nil || !NameFitsMove(l.TopicPartition()) {
+		return fmt.Errorf("engine: %s cannot move to %s", l.TopicPartition(), dir)
 	}
 	v := m.mover
 	if !resumed && !m.closed.Load() {
-		if err := v.checkResponds(l.dir(), to); err != nil {
+		if err := v.checkResponds(dirOf(l), to); err != nil {
 			return err
 		}
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.closed {
-		return fmt.Errorf("%w: %s", ErrLogClosed, l.tp)
+		return fmt.Errorf("%w: %s", ErrLogClosed, l.TopicPartition())
 	}
-	earlier := v.futures[l.tp]
-	if earlier != nil && earlier.log == l && earlier.to == to {
+	earlier := v.futures[l.TopicPartition()]
+	if earlier != nil && earlier.log.Log == l && earlier.to == to {
 		return nil
 	}
-	if l.dir() != to {
+	if dirOf(l) != to {
 		if err := v.check(l, to, resumed); err != nil {
 			return err
 		}
@@ -136,14 +132,14 @@ func (m *LogManager) moveLog(l *Log, dir string, resumed bool) error {
 	if earlier != nil {
 		v.end(earlier, errMoveCancelled)
 	}
-	if l.dir() == to {
+	if dirOf(l) == to {
 		return nil
 	}
-	f, err := newFutureLog(l, to)
+	f, err := newFutureLog(m, l, to)
 	if err != nil {
 		return err
 	}
-	v.queue, v.futures[l.tp] = append(v.queue, f), f
+	v.queue, v.futures[l.TopicPartition()] = append(v.queue, f), f
 	v.listMu.Lock()
 	v.listed = append(v.listed, listedMove{future: f})
 	v.listMu.Unlock()
@@ -175,7 +171,7 @@ var errMoveCancelled = errors.New("the move was cancelled")
 
 // check returns why a log cannot move to a directory, or nil.
 func (v *mover) check(l *Log, to *logDir, resumed bool) error {
-	if err := errors.Join(l.movable(), to.Offline()); err != nil || resumed {
+	if err := errors.Join(v.m.movable(l), to.Offline()); err != nil || resumed {
 		return err
 	}
 	need := l.Size() + v.promised[to]
@@ -186,14 +182,14 @@ func (v *mover) check(l *Log, to *logDir, resumed bool) error {
 }
 
 // movable returns why the log cannot be moved, or nil.
-func (l *Log) movable() error {
+func (m *LogManager) movable(l *Log) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if l.m.UnderRepair(l.tp) {
-		return fmt.Errorf("%w: %w: %s is damaged or being repaired", ErrStorage, ErrCorrupt, l.tp)
+	if m.UnderRepair(l.TopicPartition()) {
+		return fmt.Errorf("%w: %w: %s is damaged or being repaired", ErrStorage, ErrCorrupt, l.TopicPartition())
 	}
-	return l.dir().Offline()
+	return dirOf(l).Offline()
 }
 
 // stepAfter schedules the next step. mu is held.
@@ -226,7 +222,7 @@ func (v *mover) step() {
 	v.throttle.Record(int(f.transferred-before), began)
 	v.bytes.Add(f.transferred - before)
 	switch {
-	case errors.Is(err, errMoveLater):
+	case errors.Is(err, partlog.ErrMoveLater):
 		v.stepAfter(moveRetry)
 		return
 	case done || err != nil:
@@ -237,8 +233,8 @@ func (v *mover) step() {
 
 // advance does the next piece of a move. done means that the log is in its new directory.
 func (v *mover) advance(f *futureLog) (done bool, err error) {
-	l := f.log
-	if err := errors.Join(l.movable(), f.to.Offline()); err != nil {
+	l := f.log.Log
+	if err := errors.Join(v.m.movable(l), f.to.Offline()); err != nil {
 		return false, err
 	}
 	if f.began.IsZero() {
@@ -250,11 +246,11 @@ func (v *mover) advance(f *futureLog) (done bool, err error) {
 		return false, err
 	}
 	if v.m.brokerEpoch.Load() < 0 {
-		return false, errMoveLater
+		return false, partlog.ErrMoveLater
 	}
 	v.switching.Store(l)
 	if v.listener != nil && !v.listener.MayMove(l) {
-		return false, errMoveLater
+		return false, partlog.ErrMoveLater
 	}
 	err = f.promote()
 	return err == nil, err
@@ -262,15 +258,15 @@ func (v *mover) advance(f *futureLog) (done bool, err error) {
 
 // end removes a move from the queue. err is why it has failed, or nil. mu is held.
 func (v *mover) end(f *futureLog, err error) {
-	l := f.log
+	l := f.log.Log
 	if v.queue[0] == f {
 		v.queue[0], v.queue = nil, v.queue[1:]
 	} else {
 		v.queue = slices.DeleteFunc(v.queue, func(other *futureLog) bool { return other == f })
 	}
-	delete(v.futures, l.tp)
+	delete(v.futures, f.tp)
 	v.promised[f.to] -= f.promised
-	logger := v.m.logger.With("topic", l.tp.Topic, "partition", l.tp.Partition, "from", f.from.Path, "to", f.to.Path)
+	logger := f.log.Logger().With("from", f.from.Path, "to", f.to.Path)
 	switch {
 	case err == nil:
 		v.completed.Add(1)
@@ -307,7 +303,7 @@ func (v *mover) close() {
 
 // Switching reports whether a move of the log is in its last step: between the first MoveListener.MayMove
 // and MoveListener.MoveEnded.
-func (l *Log) Switching() bool { return l.m.mover.switching.Load() == l }
+func Switching(l *Log) bool { return dirOf(l).m.mover.switching.Load() == l }
 
 // FutureInfo describes the copy of a log that is moving.
 type FutureInfo struct {
@@ -327,7 +323,7 @@ func (m *LogManager) Futures() []FutureInfo {
 	infos := make([]FutureInfo, 0, len(v.listed))
 	for _, move := range v.listed {
 		if f := move.future; f.log.Err() == nil {
-			infos = append(infos, FutureInfo{f.log.tp, f.to.Path, move.size, max(0, f.log.logEnd.Load()-move.end)})
+			infos = append(infos, FutureInfo{f.tp, f.to.Path, move.size, max(0, f.log.KnownEnd()-move.end)})
 		}
 	}
 	return infos
@@ -367,6 +363,6 @@ func (d *logDir) discardDir(tp TopicPartition, path string, delayMs int64) error
 	if err != nil {
 		return d.WriteFailed(fmt.Errorf("removal of %s: %w", path, err))
 	}
-	d.removeRetired(msDuration(delayMs), gone)
+	d.removeRetired(partlog.MsDuration(delayMs), gone)
 	return nil
 }

@@ -68,7 +68,7 @@ func TestBackgroundReadsSpareThePageCache(t *testing.T) {
 			must(t, m.Checkpoint())
 
 			// A consumer has read a part of the segment, without read-ahead.
-			f, err := m.fs.Open(l.segmentList()[0].Path())
+			f, err := m.fs.Open(segmentsOf(l)[0].Path())
 			must(t, err)
 			defer f.Close()
 			must(t, pagecache.Drop(f.Fd(), 0, 0))

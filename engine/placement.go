@@ -88,7 +88,7 @@ func (m *LogManager) place(tp TopicPartition) *logDir {
 	var best *logDir
 	fewest := 0
 	for _, d := range dirs {
-		if n := len(d.logs()); best == nil || n < fewest {
+		if n := len(d.Logs()); best == nil || n < fewest {
 			best, fewest = d, n
 		}
 	}

@@ -189,10 +189,7 @@ func compactionLoss(t testing.TB, n int, seed uint64) (finished bool, err error)
 		}
 		m.Step()
 		if i%3 == 2 {
-			l.appendMu.Lock()
-			err := l.roll(l.logEnd.Load())
-			l.appendMu.Unlock()
-			if err != nil {
+			if err := l.Seal(); err != nil {
 				return false, err
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/pagecache"
 )
@@ -59,7 +60,7 @@ func TestTruncationKeepsSentBytes(t *testing.T) {
 			read, err := l.Read(end-3, 1<<20, end, true)
 			must(t, err)
 			r := read.Range
-			must(t, pagecache.Drop(r.file.Fd(), 0, 0)) // read-ahead then makes large folios
+			must(t, pagecache.Drop(partlog.SegmentOf(r).File().Fd(), 0, 0)) // read-ahead then makes large folios
 			all, want := readAll(t, l, 0), readAll(t, l, end-3)
 			fd, peer := loopbackPair(t)
 			_, err = r.SendTo(fd, r.Offset(), r.Len())
@@ -104,8 +105,8 @@ func TestEvictedTailIsNotReady(t *testing.T) {
 	}
 	clock.Advance(time.Second)
 	evict := func() {
-		must(t, errors.Join(l.activeLocked().Sync(), pagecache.Drop(r.file.Fd(), 0, 0)))
-		if cached, err := pagecache.Resident(r.file.Fd(), 0, 1); cached || err != nil {
+		must(t, errors.Join(activeSegment(l).Sync(), pagecache.Drop(partlog.SegmentOf(r).File().Fd(), 0, 0)))
+		if cached, err := pagecache.Resident(partlog.SegmentOf(r).File().Fd(), 0, 1); cached || err != nil {
 			t.Skip("this file system keeps its pages, or cannot say")
 		}
 	}

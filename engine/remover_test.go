@@ -41,7 +41,7 @@ func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 	m := openManager(t, cfg)
 	l := create(t, m, tp, testLogConfig())
 	appendBatch(t, l, batchSpec{})
-	left := filepath.Join(l.path, ondisk.OffsetFileName(0)+".log"+ondisk.DeletedFileSuffix)
+	left := filepath.Join(pathOf(l), ondisk.OffsetFileName(0)+".log"+ondisk.DeletedFileSuffix)
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}

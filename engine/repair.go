@@ -9,6 +9,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 )
 
@@ -54,8 +55,8 @@ var errNoRepair = errors.New("the log is not being repaired")
 //
 // Errors: ErrStorage, with ErrDiskFull if there was no space; ErrLogClosed.
 func (m *LogManager) BeginRepair(l *Log, topicID [16]byte, epoch int32) (*Log, error) {
-	defer l.stay()()
-	earlier := l.oldCopy()
+	defer partlog.ControlOf(l).Stay()()
+	earlier := oldCopyOf(l)
 	next, err := m.replaceWithEmpty(l, topicID, epoch)
 	if err != nil || earlier != nil {
 		m.damage.update(next, func(r *damageRecord) { r.repairs, r.lastRepair = r.repairs+1, m.cfg.Clock.Now() })
@@ -64,16 +65,17 @@ func (m *LogManager) BeginRepair(l *Log, topicID [16]byte, epoch int32) (*Log, e
 }
 
 func (m *LogManager) replaceWithEmpty(l *Log, topicID [16]byte, epoch int32) (*Log, error) {
-	d := l.dir()
+	d := dirOf(l)
 	old := &OldCopy{
-		Name: ondisk.RetiredDirName(l.tp, m.cfg.newUUID(), ondisk.StrayDirSuffix), TopicID: ondisk.UUIDText(topicID), RepairEpoch: epoch,
+		Name:    ondisk.RetiredDirName(l.TopicPartition(), m.cfg.newUUID(), ondisk.StrayDirSuffix),
+		TopicID: ondisk.UUIDText(topicID), RepairEpoch: epoch,
 	}
-	resume, err := l.quiesce()
+	resume, err := partlog.ControlOf(l).Quiesce()
 	if err != nil {
 		return l, err
 	}
 	defer resume()
-	if err := l.syncAsClosed(old); err != nil {
+	if err := old.describe(partlog.ControlOf(l)); err != nil {
 		return l, err
 	}
 	var earlier *OldCopy
@@ -83,14 +85,14 @@ func (m *LogManager) replaceWithEmpty(l *Log, topicID [16]byte, epoch int32) (*L
 		return l, errors.Join(err, d.Offline())
 	}
 	if earlier != nil {
-		m.logKept(l, earlier.Name, "the new copy is damaged too")
+		logKept(l, earlier.Name, "the new copy is damaged too")
 	}
-	if err := l.retireAs(old.Name); err != nil {
-		return m.continueWith(d.failedLog(l.tp, l.Config(), err)), err
+	if err := m.retireAs(l, old.Name); err != nil {
+		return m.continueWith(d.failedLog(l.TopicPartition(), l.Config(), err)), err
 	}
-	next, err := m.create(l.tp, topicID, l.Config(), func() *logDir { return d })
+	next, err := m.create(l.TopicPartition(), topicID, l.Config(), func() *logDir { return d })
 	if err != nil {
-		next = d.failedLog(l.tp, l.Config(), err) // the next startup puts the old copy back
+		next = d.failedLog(l.TopicPartition(), l.Config(), err) // the next startup puts the old copy back
 	}
 	return m.continueWith(next), err
 }
@@ -105,42 +107,29 @@ func (m *LogManager) continueWith(l *Log) *Log {
 	return l
 }
 
-// syncAsClosed makes a quiesced log as durable as a clean shutdown does, and describes it in old. When
-// such a log is put back, recovery validates nothing, and so does not truncate it at its damage.
-func (l *Log) syncAsClosed(old *OldCopy) error {
-	d := l.dir()
-	old.Bytes, old.Unusable, old.LatestEpoch = l.Size(), !l.isLoaded(), -1
+// describe syncs a quiesced log, and fills in what its files hold.
+func (old *OldCopy) describe(l partlog.Control) (err error) {
+	old.Bytes, old.Unusable, old.LatestEpoch = l.Size(), !l.IsLoaded(), -1
+	var c ondisk.LogOffsets
 	if old.Unusable {
-		c := d.checkpointed(l.tp)
-		old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.LogStart, c.HighWatermark, c.RecoveryPoint
-		return nil
+		c = l.Home().Checkpointed(l.TopicPartition())
+	} else {
+		c, err = l.SyncAsClosed()
+		old.LatestEpoch = l.LatestEpoch()
 	}
-	if err := l.syncAll(); err != nil {
-		return err
-	}
-	defer holdFiles(l)()
-	var work checkpointWork
-	c, err := work.add(l, true)
-	if err == nil {
-		err = work.finish(d)
-	}
-	if err != nil {
-		return d.WriteFailed(fmt.Errorf("checkpoint of %s: %w", l.tp, err))
-	}
-	old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.LogStart, c.HighWatermark, l.logEnd.Load()
-	old.LatestEpoch = l.epochs.latest()
-	return nil
+	old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.LogStart, c.HighWatermark, c.RecoveryPoint
+	return err
 }
 
 // retireAs is retireNow, and also fails if the directory is offline.
-func (l *Log) retireAs(name string) error {
-	_, err := l.m.retireNow(l.tp, name)
-	return cmp.Or(err, l.dir().Offline())
+func (m *LogManager) retireAs(l *Log, name string) error {
+	_, err := m.retireNow(l.TopicPartition(), name)
+	return cmp.Or(err, dirOf(l).Offline())
 }
 
-// oldCopy returns the old copy of a log's repair, or nil.
-func (l *Log) oldCopy() *OldCopy {
-	d, _ := l.m.DamageOf(l.tp)
+// oldCopyOf returns the old copy of a log's repair, or nil.
+func oldCopyOf(l *Log) *OldCopy {
+	d, _ := dirOf(l).m.DamageOf(l.TopicPartition())
 	return d.Old
 }
 
@@ -152,16 +141,16 @@ func (old *OldCopy) HasCommitted(l *Log) bool {
 // LeadsInsteadOf reports whether a leader must use the old copy, and not the new copy l. A follower learns
 // the high watermark late, so the records after it may be acknowledged too.
 func (old *OldCopy) LeadsInsteadOf(l *Log) bool {
-	return old.HasCommitted(l) || !old.Unusable && l.LatestEpoch() == old.LatestEpoch && l.LogEndOffset() < old.RecoveryPoint
+	return old.HasCommitted(l) || (!old.Unusable && l.LatestEpoch() == old.LatestEpoch && l.LogEndOffset() < old.RecoveryPoint)
 }
 
-// TailAsLeader is Tail for the log that the replica would have if it were elected: during a repair, that may
+// TailAsLeader is Log.Tail for the log that the replica would have if it were elected: during a repair, that may
 // be the old copy.
 //
-// Errors: the same as Load.
-func (l *Log) TailAsLeader() (end int64, epoch int32, err error) {
+// Errors: the same as Log.Load.
+func TailAsLeader(l *Log) (end int64, epoch int32, err error) {
 	end, epoch, err = l.Tail()
-	if old := l.oldCopy(); err == nil && old != nil && old.LeadsInsteadOf(l) {
+	if old := oldCopyOf(l); err == nil && old != nil && old.LeadsInsteadOf(l) {
 		return max(old.HighWatermark, old.RecoveryPoint), old.LatestEpoch, nil
 	}
 	return end, epoch, err
@@ -172,26 +161,26 @@ func (l *Log) TailAsLeader() (end int64, epoch int32, err error) {
 //
 // Errors: ErrStorage, ErrLogClosed. The repair has not ended then.
 func (m *LogManager) FinishRepair(l *Log, keep bool) error {
-	defer l.stay()()
-	old, d := l.oldCopy(), l.dir()
+	defer partlog.ControlOf(l).Stay()()
+	old, d := oldCopyOf(l), dirOf(l)
 	if old == nil {
 		return errNoRepair
 	}
 	if keep {
-		m.logKept(l, old.Name, "it has records that the new copy lacks")
+		logKept(l, old.Name, "it has records that the new copy lacks")
 		m.endRepair(l)
 		return nil
 	}
 	if err := l.Load(); err != nil {
 		return err
 	}
-	if err := l.syncAll(); err != nil {
+	if err := partlog.ControlOf(l).SyncAll(); err != nil {
 		return err
 	}
 	if err := d.SyncNames(); err != nil {
 		return err
 	}
-	if err := d.deleteOldCopy(l.tp, old); err != nil {
+	if err := d.deleteOldCopy(l.TopicPartition(), old); err != nil {
 		return err
 	}
 	m.endRepair(l)
@@ -201,13 +190,13 @@ func (m *LogManager) FinishRepair(l *Log, keep bool) error {
 // endRepair counts a repair that has ended with l as the partition's log.
 func (m *LogManager) endRepair(l *Log) {
 	m.damage.update(l, func(r *damageRecord) { r.old, r.repairs, r.lastRepair = nil, r.repairs+1, m.cfg.Clock.Now() })
-	_, err := l.dir().storeDamage()
-	m.logBackgroundError(err) // the next review tries again
+	_, err := dirOf(l).storeDamage()
+	m.env.LogBackgroundError(err) // the next review tries again
 }
 
-func (m *LogManager) logKept(l *Log, name, why string) {
-	m.logger.Warn("keeping the files of a damaged replica: delete them when they are no longer needed",
-		"topic", l.tp.Topic, "partition", l.tp.Partition, "reason", why, "dir", filepath.Join(l.dir().Path, name))
+func logKept(l *Log, name, why string) {
+	partlog.ViewOf(l).Logger().Warn("keeping the files of a damaged replica: delete them when they are no longer needed",
+		"reason", why, "dir", filepath.Join(dirOf(l).Path, name))
 }
 
 // deleteOldCopy renames an old copy for deletion, and removes it in the background.
@@ -235,8 +224,8 @@ func (m *LogManager) forgetDamage(tp TopicPartition, deleteOld bool) {
 	if r == nil {
 		return
 	}
-	if d := r.log.dir(); r.old != nil && deleteOld && d.Offline() == nil {
-		r.log.RunOrDefer(func() { m.logBackgroundError(d.deleteOldCopy(tp, r.old)) })
+	if d := dirOf(r.log); r.old != nil && deleteOld && d.Offline() == nil {
+		r.log.RunOrDefer(func() { m.env.LogBackgroundError(d.deleteOldCopy(tp, r.old)) })
 	}
 	m.janitor.After(0, m.reviewDamage)
 }
@@ -244,15 +233,15 @@ func (m *LogManager) forgetDamage(tp TopicPartition, deleteOld bool) {
 // UndoRepair puts the old copy back in place of the new copy l. With keep, the new copy stays on disk as
 // a stray log. Results and errors are as for BeginRepair.
 func (m *LogManager) UndoRepair(l *Log, keep bool) (*Log, error) {
-	defer l.stay()()
-	old, d := l.oldCopy(), l.dir()
+	defer partlog.ControlOf(l).Stay()()
+	old, d := oldCopyOf(l), dirOf(l)
 	if old == nil {
 		return l, errNoRepair
 	}
 	if _, err := m.fs.Stat(filepath.Join(d.Path, old.Name)); err != nil {
 		return l, disk.StorageError(d.Path, err)
 	}
-	resume, err := l.quiesce()
+	resume, err := partlog.ControlOf(l).Quiesce()
 	if err != nil {
 		return l, err
 	}
@@ -261,16 +250,16 @@ func (m *LogManager) UndoRepair(l *Log, keep bool) (*Log, error) {
 	if keep {
 		suffix = ondisk.StrayDirSuffix
 	}
-	name := ondisk.RetiredDirName(l.tp, m.cfg.newUUID(), suffix)
+	name := ondisk.RetiredDirName(l.TopicPartition(), m.cfg.newUUID(), suffix)
 	var back *Log
-	if err = l.retireAs(name); err == nil {
-		back, err = d.putBack(l.tp, old, l.Config())
+	if err = m.retireAs(l, name); err == nil {
+		back, err = d.putBack(l.TopicPartition(), old, l.Config())
 	}
 	if err != nil {
-		return m.continueWith(d.failedLog(l.tp, l.Config(), err)), err // the next startup tries again
+		return m.continueWith(d.failedLog(l.TopicPartition(), l.Config(), err)), err // the next startup tries again
 	}
 	if keep {
-		m.logKept(l, name, "it is the part that was copied before the repair was undone")
+		logKept(l, name, "it is the part that was copied before the repair was undone")
 	} else {
 		d.Remove(0, filepath.Join(d.Path, name))
 	}
@@ -278,7 +267,7 @@ func (m *LogManager) UndoRepair(l *Log, keep bool) (*Log, error) {
 		r.setLog(back)
 		r.unverified = old.toVerify()
 	})
-	back.verifyKnown()
+	m.verifyKnown(back)
 	m.endRepair(back)
 	return back, nil
 }
@@ -317,14 +306,14 @@ func (d *logDir) resumeRepair(tp TopicPartition, r *damageRecord, old *OldCopy) 
 		}
 	case m.GivenUp(tp):
 	default:
-		d.requireEvidence(d.noteCut(tp.Topic))
-		l, err := d.putBack(tp, old, foundLogConfig())
+		d.requireEvidence(d.NoteCut(tp.Topic))
+		l, err := d.putBack(tp, old, partlog.FoundLogConfig())
 		if err != nil {
 			m.logger.Error("partition is offline: cannot undo its interrupted repair", "topic", tp.Topic, "partition", tp.Partition, "err", err)
-			r.log, r.old = d.failedLog(tp, foundLogConfig(), err), old
+			r.log, r.old = d.failedLog(tp, partlog.FoundLogConfig(), err), old
 			return
 		}
-		l.tailCut.Store(true) // the new copy may have had later records
+		partlog.ControlOf(l).MarkTailCut() // the new copy may have had later records
 		r.log, r.unverified = l, old.toVerify()
 	}
 }

@@ -16,12 +16,12 @@ const maxIndexBytes = 64 << 20
 // ReadOldCopy returns committed batches from the old copy of the log's repair: about maxBytes of them,
 // without a gap, starting exactly at offset. They have valid checksums. It returns nothing if the old
 // copy lacks that offset or is damaged there. It blocks on the disk.
-func (l *Log) ReadOldCopy(offset int64, maxBytes int) ([]byte, error) {
-	old, fsys := l.oldCopy(), l.m.fs
+func ReadOldCopy(l *Log, offset int64, maxBytes int) ([]byte, error) {
+	old, fsys := oldCopyOf(l), dirOf(l).FS
 	if old == nil || offset >= old.HighWatermark {
 		return nil, nil
 	}
-	dir := filepath.Join(l.dir().Path, old.Name)
+	dir := filepath.Join(dirOf(l).Path, old.Name)
 	files, err := ondisk.ListLogFiles(fsys, dir)
 	at := sort.Search(len(files.Bases), func(i int) bool { return files.Bases[i] > offset }) - 1
 	if err != nil || at < 0 {
@@ -64,7 +64,8 @@ func readIntact(f vfs.File, position, size, offset, end int64, maxBytes int) (ba
 		if err != nil || at.BaseOffset > offset || at.LastOffset >= end {
 			break
 		}
-		if position = at.End(); at.BaseOffset < offset && len(batches) == 0 {
+		position = at.End()
+		if at.BaseOffset < offset && len(batches) == 0 {
 			continue
 		}
 		b, err := ondisk.ReadBatch(f, at)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -52,7 +53,7 @@ func (c *repairCase) open(mem *vfs.Mem) {
 
 // flip durably flips a bit, at the given byte of the batch at offset.
 func (c *repairCase) flip(offset, at int64) {
-	base := c.l.segmentOf(offset).Base
+	base := partlog.ViewOf(c.l).SegmentAt(offset).Base
 	for _, b := range c.batches[base:offset] {
 		at += int64(len(b))
 	}
@@ -102,7 +103,7 @@ func (c *repairCase) lacks() (offsets []int64) {
 	for i, want := range c.batches {
 		b, _ := c.l.ReadBatches(int64(i), 1)
 		if !bytes.Equal(b, want) {
-			b, _ = c.l.ReadOldCopy(int64(i), 1)
+			b, _ = ReadOldCopy(c.l, int64(i), 1)
 		}
 		if !bytes.Equal(b, want) {
 			offsets = append(offsets, int64(i))
@@ -133,7 +134,7 @@ func TestDamageIsFoundAndRemembered(t *testing.T) {
 		"doubt":  {record, func(c *repairCase) { c.l.Verify(damagedOffset-1, 1<<20) }},
 		"replay": {record, func(c *repairCase) { _ = c.l.Replay(repairBatches, func(recordbatch.Batch) error { return nil }) }},
 		"read": {magic, func(c *repairCase) {
-			c.l.trim()
+			c.must(errors.Join(c.m.Checkpoint(), c.m.Checkpoint())) // an idle log forgets where its newest batches are
 			if _, err := c.l.ReadBatches(damagedOffset, 1); !errors.Is(err, ErrCorrupt) {
 				c.t.Fatal(err)
 			}
@@ -181,12 +182,12 @@ func TestScrubFindsAnOffsetBeyondTheLogEnd(t *testing.T) {
 // A reader can keep a segment open after a truncation has deleted it, and the scrub may have listed it before.
 func TestScrubIgnoresTheOffsetsOfATruncatedSegment(t *testing.T) {
 	c := newRepairCase(t, testLogConfig())
-	s := c.l.segmentOf(repairBatches - 1)
+	s := partlog.ViewOf(c.l).SegmentAt(repairBatches - 1)
 	_, err := s.Acquire()
 	c.must(err)
 	defer s.Release()
 	c.must(c.l.TruncateTo(damagedOffset))
-	if c.m.newChecker().segment(c.l, s); c.m.ScrubStats().Damaged > 0 {
+	if c.m.scrub.CheckSegment(c.l, s); c.m.ScrubStats().Damaged > 0 {
 		t.Fatal("damage was reported")
 	}
 }
@@ -194,7 +195,7 @@ func TestScrubIgnoresTheOffsetsOfATruncatedSegment(t *testing.T) {
 func TestScrubFindsMissingBatches(t *testing.T) {
 	for _, kept := range []int{-1, 0, 2} { // batches of a sealed segment; -1 removes its file
 		c := newRepairCase(t, testLogConfig())
-		s := c.l.segmentOf(damagedOffset)
+		s := partlog.ViewOf(c.l).SegmentAt(damagedOffset)
 		c.must(c.m.Close())
 		c.must(c.mem.Remove(s.Path()))
 		if kept >= 0 {
@@ -253,8 +254,7 @@ func TestRepairSurvivesCrashes(t *testing.T) {
 			cfg.FlushMessages = test.flushMessages
 			for point, crashed := 1, true; crashed; point++ {
 				c := newRepairCase(t, cfg)
-				c.must(c.l.syncAll())
-				c.l.commits.SetEnd(repairBatches) // recovery would truncate damage that is above the recovery point
+				c.must(partlog.UploadingOf(c.l).SyncTo(repairBatches)) // recovery would truncate damage that is above the recovery point
 				c.must(c.m.Checkpoint())
 				c.damage().fault.CrashAfter(point)
 				err := test.steps(c)
@@ -296,7 +296,7 @@ func TestRepairOnAFullDisk(t *testing.T) {
 				return full
 			}})
 		}
-		if _ = c.begin(3); c.l.oldCopy() != nil {
+		if _ = c.begin(3); oldCopyOf(c.l) != nil {
 			c.l, _ = c.m.UndoRepair(c.l, false)
 		}
 		if current, _ := c.m.Log(testTP); current != c.l {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/scrub"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -36,25 +37,25 @@ func TestScrubFindsDamage(t *testing.T) {
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	defer m.Close()
 	l, _ := m.Log(testTP)
-	m.scrub.pass(m.dirs[0])
+	m.scrub.Pass(m.dirs[0].Dir)
 	if s := m.ScrubStats(); s.Damaged != 0 || s.Passes != 1 || int64(s.Bytes) != l.Size() {
 		t.Fatalf("%+v of a good log of %d bytes", s, l.Size())
 	}
 	segments := l.Segments()
 	base := segments[1].BaseOffset
 	bad := batches(t, readAll(t, l, base))[2]
-	f, err := l.segmentList()[1].Acquire()
+	f, err := segmentsOf(l)[1].Acquire()
 	if err != nil {
 		t.Fatal(err)
 	}
-	at, _, err := l.segmentList()[1].Locate(f, bad.BaseOffset(), segments[1].Size, false)
-	l.segmentList()[1].Release()
+	at, _, err := segmentsOf(l)[1].Locate(f, bad.BaseOffset(), segments[1].Size, false)
+	segmentsOf(l)[1].Release()
 	if err != nil {
 		t.Fatal(err)
 	}
 	flipLog(t, mem, base, at.Position+70)
 	for range 2 { // a second pass finds nothing new
-		m.scrub.pass(m.dirs[0])
+		m.scrub.Pass(m.dirs[0].Dir)
 		if s := m.ScrubStats(); s.Damaged != 1 {
 			t.Fatalf("%+v", s)
 		}
@@ -87,7 +88,7 @@ func TestScrubSurvivesABadHeader(t *testing.T) {
 	}
 	base := l.Segments()[0].BaseOffset
 	flipLog(t, mem, base, 16) // magic
-	m.scrub.pass(m.dirs[0])
+	m.scrub.Pass(m.dirs[0].Dir)
 	if s := m.ScrubStats(); s.Damaged != 1 || int64(s.Bytes) >= l.Size() || int64(s.Bytes) < l.Size()/2 {
 		t.Fatalf("%+v", s)
 	}
@@ -104,24 +105,24 @@ func TestScrubResumes(t *testing.T) {
 	for _, s := range segments[:2] {
 		skipped += s.Size
 	}
-	m.scrub.checkpoint(m.dirs[0], map[TopicPartition]int64{testTP: segments[2].BaseOffset})
+	must(t, ondisk.WriteOffsetCheckpoint(mem, m.dirs[0].Path, scrub.CheckpointFile, map[TopicPartition]int64{testTP: segments[2].BaseOffset}))
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
 	m = openManager(t, Config{FS: mem, Clock: clock, Stepped: true})
 	defer m.Close()
 	l, _ = m.Log(testTP)
-	if due := m.scrub.due(m.dirs[0]); due > 0 {
+	if due := m.scrub.Due(m.dirs[0].Dir); due > 0 {
 		t.Fatalf("goes on in %v", due)
 	}
-	m.scrub.pass(m.dirs[0])
+	m.scrub.Pass(m.dirs[0].Dir)
 	if s := m.ScrubStats(); int64(s.Bytes) != l.Size()-skipped || s.Passes != 1 {
 		t.Fatalf("%+v, skipped %d of %d", s, skipped, l.Size())
 	}
-	if due := m.scrub.due(m.dirs[0]); due <= 0 {
+	if due := m.scrub.Due(m.dirs[0].Dir); due <= 0 {
 		t.Fatal("the next pass begins at once")
 	}
-	m.scrub.pass(m.dirs[0])
+	m.scrub.Pass(m.dirs[0].Dir)
 	if s := m.ScrubStats(); int64(s.Bytes) != 2*l.Size()-skipped {
 		t.Fatalf("the next pass does not begin at the beginning: %+v", s)
 	}
@@ -134,14 +135,14 @@ func TestScrubOfANewDirectory(t *testing.T) {
 	m := openManager(t, Config{FS: mem, Clock: clock, Stepped: true})
 	defer m.Close()
 	noted := func() bool {
-		_, err := mem.Stat(filepath.Join(m.dirs[0].Path, scrubCheckpointFile))
+		_, err := mem.Stat(filepath.Join(m.dirs[0].Path, scrub.CheckpointFile))
 		return err == nil
 	}
-	if due := m.scrub.due(m.dirs[0]); due != scrubCheckpointInterval || noted() {
+	if due := m.scrub.Due(m.dirs[0].Dir); due != scrub.CheckpointInterval || noted() {
 		t.Errorf("at the start: due in %v, written %v", due, noted())
 	}
-	clock.Advance(scrubCheckpointInterval)
-	if due := m.scrub.due(m.dirs[0]); due != m.cfg.ScrubInterval || !noted() {
+	clock.Advance(scrub.CheckpointInterval)
+	if due := m.scrub.Due(m.dirs[0].Dir); due != m.cfg.ScrubInterval || !noted() {
 		t.Errorf("later: due in %v, written %v", due, noted())
 	}
 }
@@ -164,7 +165,7 @@ func TestScrubInterruptedWithinASegment(t *testing.T) {
 	for name, batchesEach := range map[string]int{"last segment of a log": 3, "earlier segment": 40} {
 		t.Run(name, func(t *testing.T) {
 			clock := &timerHookClock{manualClock: newManualClock()}
-			m := openManager(t, Config{FS: vfs.NewMem(), Clock: clock, Stepped: true, ScrubBytesPerSecond: 1})
+			m := openManager(t, Config{FS: vfs.NewMem(), Clock: clock, Stepped: true})
 			defer m.Close()
 			var size int64
 			for partition := range int32(2) {
@@ -176,17 +177,18 @@ func TestScrubInterruptedWithinASegment(t *testing.T) {
 			}
 			m.Step()
 
-			clock.onTimer = func() { close(m.scrub.stopping) } // in the throttle, at the first batch
-			m.scrub.pass(m.dirs[0])
-			clock.onTimer, m.scrub.stopping = nil, make(chan struct{})
-			interrupted := m.ScrubStats()
-			if due := m.scrub.due(m.dirs[0]); interrupted.Passes != 0 || due > 0 {
-				t.Fatalf("%+v of %d bytes, and the next pass is due in %v", interrupted, size, due)
+			d := m.dirs[0].Dir
+			slow := scrub.New(&m.env, scrub.Config{BytesPerSecond: 1})
+			clock.onTimer = slow.Stop // in the throttle, at the first batch
+			slow.Pass(d)
+			clock.onTimer = nil
+			next := scrub.New(&m.env, scrub.Config{Interval: time.Hour, BytesPerSecond: math.MaxInt64})
+			if due := next.Due(d); slow.Stats().Passes != 0 || due > 0 {
+				t.Fatalf("%+v of %d bytes, and the next pass is due in %v", slow.Stats(), size, due)
 			}
-			m.scrub.throttle.SetRate(math.MaxInt64)
-			m.scrub.pass(m.dirs[0])
-			if s := m.ScrubStats(); s.Passes != 1 || int64(s.Bytes-interrupted.Bytes) != size {
-				t.Errorf("%+v after %+v, of %d bytes", s, interrupted, size)
+			next.Pass(d)
+			if s := next.Stats(); s.Passes != 1 || int64(s.Bytes) != size {
+				t.Errorf("%+v after %+v, of %d bytes", s, slow.Stats(), size)
 			}
 		})
 	}

@@ -1,66 +1,12 @@
 package engine
 
 import (
-	"errors"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"kserver/engine/index"
-	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
-	"kserver/engine/vfs"
-	"kserver/protocol/recordbatch"
+	"kserver/engine/internal/partlog"
 )
-
-// spaceClass returns the class of the log's records.
-func (l *Log) spaceClass() disk.Class {
-	if l.isMetadata() {
-		return disk.ForMetadata
-	}
-	if internal := l.m.cfg.InternalTopic; internal != nil && internal(l.tp.Topic) {
-		return disk.ForUpkeep
-	}
-	return disk.ForRecords
-}
-
-// classOf returns the class of an append. A follower's is never stricter than its leader's. Markers may use the reserve, or the
-// records before them would stay unreadable.
-func (l *Log) classOf(b []byte, role fenceRole) disk.Class {
-	records := disk.ForRecords
-	if role == following {
-		records = disk.ForFollowers
-	}
-	for batch, rest, err := recordbatch.Next(b); err == nil; batch, rest, err = recordbatch.Next(rest) {
-		if !batch.IsControl() && !batch.IsProducerReset() {
-			return max(records, l.spaceClass())
-		}
-	}
-	return max(disk.ForUpkeep, l.spaceClass())
-}
-
-// RoomFor returns a function that reports whether the disk has room for a follower's append of b, which it does not retain.
-// The function may block on the disk.
-func (l *Log) RoomFor(b []byte) func() bool {
-	n, class := len(b), l.classOf(b, following)
-	return func() bool { return l.dir().HasRoom(n, class) }
-}
-
-// RefuseIfFull returns the error of a leader's append of b if the disk is known to have no room for it. It does not block.
-func (l *Log) RefuseIfFull(b []byte) error {
-	if l.dir().FoundFull(len(b), l.classOf(b, leading)) {
-		return l.dir().RejectAppend(l.tp, nil)
-	}
-	return nil
-}
-
-// DiskNearlyFull reports whether the log's directory was below its reserve at the last measurement, or within the margin in
-// which space can be freed before producers are refused.
-func (l *Log) DiskNearlyFull() bool { return l.dir().NearlyFull() }
-
-// SpareBytes returns the free space above the reserve in the log's directory, as of the last check. It
-// does no I/O.
-func (l *Log) SpareBytes() int64 { return l.dir().Spare() }
 
 // DirSpace is the space for logs in a directory.
 type DirSpace struct {
@@ -88,7 +34,7 @@ func (m *LogManager) Space() (dirs []DirSpace) {
 func (d *logDir) countDeleted(bytes int64, delay time.Duration) {
 	if bytes > 0 {
 		d.deleted.Add(bytes)
-		d.deletions.After(delay, func() { d.deleted.Add(-bytes) })
+		d.Deletions.After(delay, func() { d.deleted.Add(-bytes) })
 	}
 }
 
@@ -105,31 +51,13 @@ func (d *logDir) makeRoom() {
 		}
 		path := filepath.Join(d.Path, e.Name)
 		if _, _, deleted := ondisk.ParseRetiredDir(e.Name, ondisk.DeleteDirSuffix); deleted {
-			d.m.logBackgroundError(removeSegments(d.FS, path))
+			d.m.env.LogBackgroundError(partlog.RemoveSegments(d.FS, path))
 		} else if tp, ok := ondisk.ParsePartitionDir(e.Name); ok {
-			if l, listed := d.m.Log(tp); listed && l.dir() == d {
-				d.m.logBackgroundError(l.makeRoom())
+			if l, listed := d.m.Log(tp); listed && dirOf(l) == d {
+				d.m.env.LogBackgroundError(partlog.ControlOf(l).MakeRoom())
 			} else {
-				d.m.logBackgroundError(d.removeRebuildable(path, true))
+				d.m.env.LogBackgroundError(d.RemoveRebuildable(path, true))
 			}
 		}
 	}
-}
-
-// removeRebuildable removes the deleted segments in a partition's directory and, with indexes, its offset and time indexes.
-func (d *logDir) removeRebuildable(path string, indexes bool) error {
-	suffixes := []string{ondisk.DeletedFileSuffix}
-	if indexes {
-		suffixes = append(suffixes, index.OffsetCodec.Suffix, index.TimeCodec.Suffix)
-	}
-	files, err := d.FS.List(path)
-	if !slices.ContainsFunc(files, func(f vfs.Entry) bool { return filepath.Ext(f.Name) == ondisk.LogSuffix }) {
-		suffixes = suffixes[1:] // only the deleted segments show that a truncation was interrupted
-	}
-	for _, f := range files {
-		if slices.Contains(suffixes, filepath.Ext(f.Name)) {
-			err = errors.Join(err, d.FS.RemoveAll(filepath.Join(path, f.Name)))
-		}
-	}
-	return err
 }

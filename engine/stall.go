@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"slices"
 	"time"
 
 	"kserver/engine/internal/disk"
@@ -16,7 +15,7 @@ func (d *logDir) watchForStalls() {
 	}
 	watch := disk.WatchConfig{
 		Timeout: cfg.StallTimeout, WhenIdle: cfg.JoinsCluster, OnStalled: cfg.OnStalled, Needed: cfg.Needed,
-		DependsOn: d.committer.OtherDevice,
+		DependsOn: d.Committer.OtherDevice,
 	}
 	if len(cfg.Dirs) > 1 && d != d.m.metadataDir() {
 		watch.Writers, watch.WhenIdle = max(1, cfg.WritersPerDir), true
@@ -50,22 +49,4 @@ func (m *LogManager) RecentCommitWait() (longest time.Duration) {
 
 // Stalled reports whether a disk that the whole node depends on is hanging or was hanging recently: that of a
 // directory that is not isolated. It never blocks.
-func (m *LogManager) Stalled() bool {
-	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return d.Stalled() && !d.Isolated() })
-}
-
-// Stalled reports whether the log's own directory is stalled, or the whole node is. It never blocks.
-func (l *Log) Stalled() bool { return l.dir().Stalled() || l.m.Stalled() }
-
-// Isolated reports whether the node must stay in service if the log's directory hangs.
-func (l *Log) Isolated() bool { return l.dir().Isolated() }
-
-// Hangs reports whether the log's directory is isolated, and makes no progress at the moment. It never blocks.
-func (l *Log) Hangs() bool { return l.dir().Hangs() }
-
-// Responds reports whether work that cannot be deferred may begin in the log's directory; see disk.Dir.Responds.
-func (l *Log) Responds() bool { return l.dir().Responds() }
-
-// RunOrDefer runs f, which may wait for the log's disk. If the directory is isolated and hangs, f completes in the
-// background, before any later call and before the log is deleted. f must not create, configure, fence or delete a log.
-func (l *Log) RunOrDefer(f func()) { _, _ = l.dir().ChangeOrDefer(func() error { f(); return nil }) }
+func (m *LogManager) Stalled() bool { return m.env.Stalled() }

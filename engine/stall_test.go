@@ -122,7 +122,7 @@ func TestAppendThatMayHang(t *testing.T) {
 		if _, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), o); !errors.Is(err, tc.want) {
 			t.Errorf("%+v: %v", tc, err)
 		}
-		err := l.dir().InTurn(func() error { _, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), o); return err })
+		err := dirOf(l).InTurn(func() error { _, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), o); return err })
 		if !errors.Is(err, ErrWouldBlock) {
 			t.Errorf("%+v, while no turn is free: %v", tc, err)
 		}

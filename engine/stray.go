@@ -10,6 +10,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -45,8 +46,8 @@ const strayIDPrefix = "hwm:"
 func (m *LogManager) strayName(tp TopicPartition) string {
 	id := m.cfg.newUUID()
 	if l, ok := m.Log(tp); ok {
-		highWatermark := l.dir().checkpointed(tp).HighWatermark
-		if l.isLoaded() {
+		highWatermark := dirOf(l).Checkpointed(tp).HighWatermark
+		if partlog.ViewOf(l).IsLoaded() {
 			highWatermark = max(highWatermark, l.HighWatermark())
 		}
 		copy(id[:], strayIDPrefix)

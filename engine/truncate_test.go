@@ -20,7 +20,7 @@ func TestTruncateTogether(t *testing.T) {
 	}()
 	var to []Truncation
 	for _, l := range logs {
-		to = append(to, Truncation{l.Unreplicated(), 3})
+		to = append(to, Truncation{By: l.Unreplicated(), Offset: 3})
 	}
 	below := logs[len(logs)-1]
 	below.UpdateHighWatermark(5)

@@ -81,7 +81,7 @@ func TestRangesKnowTheirAbortedTransactions(t *testing.T) {
 
 func checkAborted(t *testing.T, l *Log, txns []heldTxn) {
 	t.Helper()
-	if len(l.segmentList()) < 4 || !slices.ContainsFunc(txns, func(x heldTxn) bool { return x.aborted }) {
+	if len(segmentsOf(l)) < 4 || !slices.ContainsFunc(txns, func(x heldTxn) bool { return x.aborted }) {
 		t.Fatal("the log is too small for this test")
 	}
 	bound := l.LastStableOffset()

@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/control/recovery"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
+	"kserver/engine"
 	"kserver/protocol"
 )
 
@@ -64,7 +65,7 @@ func (p *Plane) describeReplicas() (out []recovery.Replica) {
 			continue
 		}
 		r := recovery.Replica{Topic: tp.Topic, TopicID: id, Partition: tp.Partition}
-		r.End, r.Epoch, _ = l.TailAsLeader() // the log is loaded
+		r.End, r.Epoch, _ = engine.TailAsLeader(l) // the log is loaded
 		if t, ok := image.TopicByID(id); ok && int(tp.Partition) < len(t.Partitions) {
 			if state := t.Partitions[tp.Partition]; state.Leader == p.cfg.Broker.NodeID {
 				r.Leads, r.Epoch = true, state.LeaderEpoch

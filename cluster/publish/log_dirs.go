@@ -129,7 +129,7 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 		if !hasNoDirectory(state, at) && len(state.Replicas) > 1 && slices.Contains(unusable, state.Directories[at]) {
 			continue // a log in another directory may be an old copy, which must not take the replica's place
 		}
-		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !on.Log().Switching() {
+		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !engine.Switching(on.Log()) {
 			id := ids[on.Log().Dir()]
 			if on.Log().DirOffline() {
 				candidate := state.MayBeComplete(p.cfg.NodeID)

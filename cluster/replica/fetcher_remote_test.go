@@ -58,7 +58,7 @@ func (s *simulation) tierTen(leader int32) *fetcher.RemoteState {
 	if err := log.Seal(); err != nil {
 		s.t.Fatal(err)
 	}
-	sealed, err := log.OpenSealed(log.LogEndOffset() - 1)
+	sealed, err := engine.UploadsOf(log).OpenSealed(log.LogEndOffset() - 1)
 	if err != nil || sealed == nil {
 		s.t.Fatal(sealed, err)
 	}

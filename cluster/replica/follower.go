@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica/fetcher"
 	"kserver/cluster/replica/purgatory"
+	"kserver/engine"
 	"kserver/protocol"
 )
 
@@ -28,7 +29,7 @@ func (p follower) LeaderResponded(epoch int32, data *kmsg.FetchResponseTopicPart
 	}
 	p.advanceAndUnlock()
 	if offset, l := protocol.ReplicatedTo(data), p.leadership.Load(); offset != 0 && l.ISR < l.Replicas {
-		p.log.NoteReplicatedTo(offset)
+		engine.LeaderNotesOf(p.log).SetReplicatedTo(offset)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kserver/cluster/metadata"
+	"kserver/engine"
 )
 
 // LogEnds answers the controller's questions before it compares the logs. It may block on the disk.
@@ -24,11 +25,11 @@ func (m *Manager) findLogEnd(e *metadata.LogEnd) {
 	if p == nil {
 		return
 	}
-	offset, lastEpoch, err := p.log.TailAsLeader()
+	offset, lastEpoch, err := engine.TailAsLeader(p.log)
 	if err != nil {
 		return
 	}
-	if note, found := p.log.LeaderNote(); found && offset < note.Sent {
+	if note, found := engine.LeaderNotesOf(p.log).Get(); found && offset < note.Sent {
 		e.NotedAt = metadata.SentMore
 	} else if found && offset >= note.End {
 		e.NotedAt = note.MetadataOffset
@@ -44,18 +45,18 @@ func (m *Manager) findLogEnd(e *metadata.LogEnd) {
 func (p *Partition) updateNote(to *metadata.Partition, image *metadata.MetadataImage) {
 	switch self := p.m.cfg.NodeID; {
 	case len(to.ISR) == len(to.Replicas):
-		p.log.RemoveLeaderNote()
+		engine.LeaderNotesOf(p.log).Remove()
 	case to.Leader == self && image != nil:
 		// A fenced broker may have just started on an old copy. The record that deposes it can follow in a later batch.
 		if b, registered := image.Broker(self); registered && !b.Fenced {
-			p.log.SetLeaderNote(len(to.ISR) == 1, to.LeaderEpoch, to.PartitionEpoch, image.Version, p.replicatedTo())
+			engine.LeaderNotesOf(p.log).Set(len(to.ISR) == 1, to.LeaderEpoch, to.PartitionEpoch, image.Version, p.replicatedTo())
 		}
 	}
 }
 
 // replicatedTo is state.Replication.ReplicatedTo, or else the value in the note.
 func (p *Partition) replicatedTo() int64 {
-	note, _ := p.log.LeaderNote()
+	note, _ := engine.LeaderNotesOf(p.log).Get()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return cmp.Or(p.state.ReplicatedTo(), note.ReplicatedTo)
@@ -70,12 +71,12 @@ func (p *Partition) noteSent(follower int32) {
 	if !registered || b.Active() {
 		return
 	}
-	note, _ := p.log.LeaderNote()
+	note, _ := engine.LeaderNotesOf(p.log).Get()
 	switch {
 	case b.Epoch > note.MetadataOffset: // it has started since, so the note says nothing about it
 	case note.Sent > 0 && !b.InControlledShutdown: // it may fetch for hours, and the note cannot be written each time
-		p.log.NoteSent(math.MaxInt64)
+		engine.LeaderNotesOf(p.log).SetSent(math.MaxInt64)
 	default:
-		p.log.NoteSent(p.log.LogEndOffset())
+		engine.LeaderNotesOf(p.log).SetSent(p.log.LogEndOffset())
 	}
 }

@@ -88,14 +88,14 @@ func (d *deletion) pin(t *task, stored int64) (err error) {
 		return nil
 	case t.enabled:
 		l := &leader{task: t}
-		l.tail, err = t.log.OpenTail(stored)
+		l.tail, err = engine.UploadsOf(t.log).OpenTail(stored)
 		step, t.release = l.uploadTail, func() {
 			t.cancelTurn()
 			l.releaseTail(t.log.LogEndOffset())
 		}
 	default:
 		s := newSnapshotter(t)
-		s.writing = &share{pinned: t.log.Pin()}
+		s.writing = &share{pinned: engine.UploadsOf(t.log).Pin()}
 		step, err = s.advance, s.writing.pinned.OpenAll()
 	}
 	if err == nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kserver/cluster/tier/manifest"
+	"kserver/engine"
 )
 
 // A pending point outlasts a change of leader. A tiered partition has the same records on all replicas, so its leader notes
@@ -65,7 +66,7 @@ func (p *points) inherit(t *task) {
 	if p.cut.inherited == nil {
 		p.cut.inherited = map[manifest.Partition]*share{}
 	}
-	s := &share{task: t, pinned: t.log.PinTo(target.End), pinnedAt: p.cut.taken, target: &target, inherited: true}
+	s := &share{task: t, pinned: engine.UploadsOf(t.log).PinTo(target.End), pinnedAt: p.cut.taken, target: &target, inherited: true}
 	if !t.inLineage(manifest.Segment{End: target.End, LastEpoch: target.LastEpoch}, t.log.LogEndOffset()) {
 		s.settle(outcome{failure: "its new leader lacks records of the point"})
 	}

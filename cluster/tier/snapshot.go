@@ -7,6 +7,7 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
+	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -123,7 +124,7 @@ func (s *snapshotter) next() *share {
 	if s.now().Before(s.due) || s.log.HighWatermark() == 0 || s.replica.HighWatermarkStale() || s.m.points.awaitsPredecessor(s.task) {
 		return s.unsettled()
 	}
-	own := &share{pinned: s.log.PinCommitted(), pinnedAt: s.now()}
+	own := &share{pinned: engine.UploadsOf(s.log).PinCommitted(), pinnedAt: s.now()}
 	if cut := s.unsettled(); cut != nil { // it may end earlier, and so must come first
 		own.pinned.Release()
 		return cut

@@ -109,12 +109,12 @@ func (t *task) hold(s *share) {
 	t.shareMu.Lock()
 	defer t.shareMu.Unlock()
 	t.replica.Hold(func() int64 {
-		s.pinned, s.pinnedAt = t.log.Pin(), t.now()
+		s.pinned, s.pinnedAt = engine.UploadsOf(t.log).Pin(), t.now()
 		end := s.pinned.End
 		// An upload waits for open transactions, and those of a mirror stay open for as long as its source is down.
 		if open := t.log.FirstOpenTxnOffset(); open < end && t.enabled && t.replica.Leadership().Mirror.ReadOnly() {
 			s.pinned.Release()
-			s.pinned = t.log.PinTo(max(open, t.log.LogStartOffset()))
+			s.pinned = engine.UploadsOf(t.log).PinTo(max(open, t.log.LogStartOffset()))
 		}
 		return end
 	})

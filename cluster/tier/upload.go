@@ -61,7 +61,7 @@ func (l *leader) upload() (time.Duration, error) {
 	if wait := l.quotaWait(); wait > 0 {
 		return wait, nil
 	}
-	sealed, err := l.log.OpenSealed(from)
+	sealed, err := engine.UploadsOf(l.log).OpenSealed(from)
 	if err != nil {
 		return never, err
 	}
@@ -170,7 +170,7 @@ func (l *leader) lagReached(s *Settings, from int64) bool {
 // sealIfDue rolls the active segment if the next record to upload is in it and has reached the time limit.
 func (l *leader) sealIfDue(from int64) (time.Duration, error) {
 	limit := l.m.cfg.TimeLimit
-	pending, oldest := l.log.Pending(from)
+	pending, oldest := engine.UploadsOf(l.log).Pending(from)
 	if limit <= 0 || pending == 0 || l.activeBase() > from {
 		return never, nil
 	}

@@ -1,6 +1,9 @@
 package fetcher
 
-import "kserver/protocol/recordbatch"
+import (
+	"kserver/engine"
+	"kserver/protocol/recordbatch"
+)
 
 // salvageBytes is how much is taken from the old copy when the leader cannot read an offset.
 const salvageBytes = 1 << 20
@@ -15,7 +18,7 @@ func (f *fetcher) salvage(part *partition) bool {
 	var batches []byte
 	var err error
 	if !log.Config().Compact && part.salvagedTo <= part.next { // otherwise the leader has rejected them
-		batches, err = log.ReadOldCopy(part.next, salvageBytes)
+		batches, err = engine.ReadOldCopy(log, part.next, salvageBytes)
 	}
 	if len(batches) == 0 || err != nil || recordbatch.Batch(batches).PartitionLeaderEpoch() < part.lastEpoch {
 		part.replica.LeaderIsDamaged(part.epoch)

@@ -3,6 +3,7 @@ package backup
 import (
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/manifest"
+	"kserver/engine"
 )
 
 type leadership struct {
@@ -34,7 +35,7 @@ func (b *broker) snapshotAll() {
 }
 
 func (b *broker) snapshot(s *Snapshotter) error {
-	pinned := s.Log.PinCommitted()
+	pinned := engine.UploadsOf(s.Log).PinCommitted()
 	defer pinned.Release()
 	if !s.Outdated(pinned, 1, b.clock.Now()) {
 		return nil

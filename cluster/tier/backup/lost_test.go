@@ -342,7 +342,7 @@ func producersAfter(t *testing.T, batch recordbatch.Batch) []byte {
 	b.must(p.Log().Seal())
 	marker, _ := recordbatch.NewTxnMarker(0, batch.ProducerID(), 0, recordbatch.TxnMarker{Commit: true})
 	b.append(p, marker)
-	sealed, err := p.Log().OpenSealed(0)
+	sealed, err := engine.UploadsOf(p.Log()).OpenSealed(0)
 	if err != nil || sealed == nil {
 		t.Fatalf("no sealed segment: %v", err)
 	}

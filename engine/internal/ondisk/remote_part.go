@@ -92,3 +92,15 @@ func ReadRemotePart(fsys vfs.FS, dir string) (*RemotePart, error) {
 	}
 	return ParseRemotePart(b)
 }
+
+// StoreRemotePart durably replaces the RemotePartFile in a partition's directory, or removes it if part is nil.
+func StoreRemotePart(fsys vfs.FS, dir string, part *RemotePart) error {
+	path := filepath.Join(dir, RemotePartFile)
+	if part != nil {
+		return vfs.ReplaceFileDurably(fsys, dir, path, part.Encode())
+	}
+	if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}

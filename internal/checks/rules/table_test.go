@@ -69,6 +69,19 @@ var allowed = []rule{
 		"engine/internal/background", "engine/internal/disk", "engine/internal/ondisk", "engine/internal/parallel",
 		"engine/internal/segment", "engine/journal", "engine/vfs", "netio/uring", "pagecache",
 	}},
+	{"engine/internal/partlog", []string{
+		"engine/index", "engine/internal/background", "engine/internal/commit", "engine/internal/compact", "engine/internal/disk",
+		"engine/internal/ondisk", "engine/internal/parallel", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
+		"protocol/recordbatch", "sendfile",
+	}},
+	// Work on a view of a log. None of these knows the manager, or another of them.
+	{"engine/internal/cleaner", []string{
+		"engine/internal/compact", "engine/internal/disk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs",
+	}},
+	{"engine/internal/scrub", []string{
+		"engine/internal/ondisk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs", "pagecache", "protocol/recordbatch",
+	}},
+	{"engine/internal/upload", []string{"engine/index", "engine/internal/partlog", "engine/internal/segment", "protocol/recordbatch"}},
 	{"engine", []string{
 		"engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch", "sendfile",

@@ -1,0 +1,65 @@
+package partlog
+
+import (
+	"slices"
+
+	"kserver/engine/internal/commit"
+)
+
+// A CommitGroup lets appends to several logs share a commit round: they request it together, with
+// Commit. Until then their records may not become durable. See also AppendOptions.Group.
+//
+// The zero value is ready to use. A group is not safe for concurrent use.
+type CommitGroup struct {
+	logs []*Log              // written, and not yet queued for a round
+	due  []*commit.Committer // scratch space
+}
+
+// CommitGroupBytes is how much the user of a group should hold back at most. Writing this much takes about as long as a
+// sync, so the disk may as well begin while the rest is written.
+const CommitGroupBytes = 1 << 20
+
+// AppendAsFollower is Log.AppendAsFollower as part of the group.
+func (g *CommitGroup) AppendAsFollower(l *Log, b []byte, leaderEpoch int32) (AppendInfo, error) {
+	return l.AsFollower(leaderEpoch).append(b, g)
+}
+
+// request asks for a round that covers everything written to l so far: with the next Commit, or at
+// once if g is nil.
+func (g *CommitGroup) request(l *Log) {
+	if g == nil {
+		l.requestCommit()
+	} else {
+		g.logs = append(g.logs, l)
+	}
+}
+
+// AppendRestored is like Log.AppendRestored.
+func (g *CommitGroup) AppendRestored(l *Log, b []byte, leaderEpoch int32) error {
+	_, err := l.AsLeader(leaderEpoch).append(b, g)
+	return err
+}
+
+// Commit requests a round for the appends since the last call, in each of their log directories. It
+// does not wait for the rounds.
+func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Wake) }
+
+// CommitDelayed is like Commit, but the rounds may first wait a little for other appends; see package commitdelay.
+func (g *CommitGroup) CommitDelayed() { g.commit((*commit.Committer).WakeDelayed) }
+
+// CommitHere is like Commit, but the caller runs the round of an idle committer, which saves two hand-offs. It must hold no lock, and
+// may wait for the disk. The records need not be durable afterwards.
+func (g *CommitGroup) CommitHere() { g.commit((*commit.Committer).Help) }
+
+func (g *CommitGroup) commit(start func(*commit.Committer)) {
+	for _, l := range g.logs {
+		if c := l.dir().Committer; c.Enqueue(&l.commits) && !slices.Contains(g.due, c) {
+			g.due = append(g.due, c)
+		}
+	}
+	for _, c := range g.due {
+		start(c)
+	}
+	clear(g.logs)
+	g.logs, g.due = g.logs[:0], g.due[:0]
+}
