@@ -46,7 +46,7 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 	if o.endpoint != "" {
 		return judge(ctx, o, &broker{addr: o.endpoint, pid: o.pid, log: o.brokerLog}, out)
 	}
-	return o.InPlace("hostile", func(p *launch.Place) (err error) {
+	return o.InPlace("hostile", func(p *launch.Spec) (err error) {
 		b := &broker{log: p.Log, addr: p.Addr()}
 		if b.process, err = p.Start(); err != nil {
 			return err

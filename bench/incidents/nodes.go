@@ -26,7 +26,7 @@ const kafkaEnv = "env HEAP=512m JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 "
 const kafkaDefaults = " group.initial.rebalance.delay.ms=3000 log.segment.delete.delay.ms=60000 log.initial.task.delay.ms=30000"
 
 type node struct {
-	*launch.Place
+	*launch.Spec
 	process    *launch.Process // nil while the node is down
 	expectExit context.CancelFunc
 }
@@ -34,7 +34,7 @@ type node struct {
 func (n *node) data() string { return filepath.Join(n.Dir, "data") }
 
 // configure gives both systems the same settings. A place after those of the brokers is a dedicated controller.
-func (r *run) configure(places []*launch.Place) {
+func (r *run) configure(places []*launch.Spec) {
 	for _, p := range places {
 		roles, listeners := testkit.Combined, launch.ForClients+","+launch.ForControllers
 		if len(places) > brokers {
@@ -49,7 +49,7 @@ func (r *run) configure(places []*launch.Place) {
 			p.Binary, command = "bench/peers/kafka.sh", kafkaEnv+command+kafkaDefaults
 		}
 		p.Dir, p.Command = filepath.Dir(p.Dir), network.Enter+command
-		r.nodes = append(r.nodes, &node{Place: p})
+		r.nodes = append(r.nodes, &node{Spec: p})
 	}
 }
 

@@ -58,7 +58,7 @@ func runInside(ctx context.Context, o *options, in incident) error {
 		nodes++
 	}
 	o.Host, o.Port = network.Host, network.BrokerPort
-	return o.InCluster("incidents-"+r.name(), nodes, func(places []*launch.Place) error {
+	return o.InCluster("incidents-"+r.name(), nodes, func(places []*launch.Spec) error {
 		r.configure(places)
 		r.dir = filepath.Dir(r.nodes[0].Dir)
 		r.setUp(o.results)

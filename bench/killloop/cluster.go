@@ -48,20 +48,20 @@ type cluster struct {
 }
 
 type node struct {
-	*launch.Place
+	*launch.Spec
 	process *launch.Process
 	disks   []*disk // none without --power-loss
 }
 
 // runCluster is like run, for a cluster of several nodes.
 func runCluster(ctx context.Context, o *options, out io.Writer) error {
-	return o.InCluster("killloop", o.nodes, func(places []*launch.Place) error {
+	return o.InCluster("killloop", o.nodes, func(places []*launch.Spec) error {
 		c := &cluster{
 			o: o, out: out, rng: rand.New(rand.NewPCG(o.seed, 0)), promises: newPromises(o),
 			res: result{Command: o.Command, Seed: o.seed, Nodes: o.nodes, PowerLoss: o.powerLoss},
 		}
 		for _, p := range places {
-			c.nodes = append(c.nodes, &node{Place: p})
+			c.nodes = append(c.nodes, &node{Spec: p})
 		}
 		if err := onDisks(o, c.nodes, func() error { return c.whole(ctx) }); err != nil {
 			return err
@@ -225,10 +225,8 @@ func (c *cluster) serveFor(ctx context.Context, d time.Duration) error {
 // exited returns an error if a node is not running.
 func (c *cluster) exited() error {
 	for _, n := range c.nodes {
-		select {
-		case <-n.process.Exited():
+		if !n.process.Running() {
 			return fmt.Errorf("node %d is not running: %v", n.Node, n.process.Err())
-		default:
 		}
 	}
 	return nil

@@ -30,9 +30,9 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 	if o.nodes > 1 {
 		return runCluster(ctx, o, out)
 	}
-	return o.InPlace("killloop", func(p *launch.Place) error {
+	return o.InPlace("killloop", func(p *launch.Spec) error {
 		l := &loop{
-			node: &node{Place: p}, o: o, rng: rand.New(rand.NewPCG(o.seed, 0)), promises: newPromises(o),
+			node: &node{Spec: p}, o: o, rng: rand.New(rand.NewPCG(o.seed, 0)), promises: newPromises(o),
 			res: result{Command: p.Command, Seed: o.seed, PowerLoss: o.powerLoss},
 		}
 		if err := onDisks(o, []*node{l.node}, func() error { return l.whole(ctx) }); err != nil {

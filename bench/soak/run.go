@@ -27,7 +27,7 @@ const (
 )
 
 func run(ctx context.Context, o *options, out io.Writer) error {
-	return o.InPlace("soak", func(p *launch.Place) (err error) {
+	return o.InPlace("soak", func(p *launch.Spec) (err error) {
 		process, err := p.Start()
 		if err != nil {
 			return err
@@ -54,7 +54,7 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 }
 
 // createTail waits for the broker and creates the main topic, which exists for the whole run.
-func createTail(ctx context.Context, o *options, p *launch.Place, process *launch.Process) error {
+func createTail(ctx context.Context, o *options, p *launch.Spec, process *launch.Process) error {
 	conn, err := process.Connect(ctx, p.Addr(), startTimeout)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ type result struct {
 }
 
 // load runs the load and prints its rows. An error means that the run is invalid.
-func (r *result) load(ctx context.Context, o *options, p *launch.Place, process *launch.Process, out io.Writer) error {
+func (r *result) load(ctx context.Context, o *options, p *launch.Spec, process *launch.Process, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	tail, err := steady.Start(ctx, steady.Config{
@@ -117,7 +117,8 @@ func (r *result) load(ctx context.Context, o *options, p *launch.Place, process 
 }
 
 // watch prints a row at every --report interval, until --duration has passed or something fails.
-func (r *result) watch(ctx context.Context, o *options, p *launch.Place, process *launch.Process, tail *steady.Client, failed <-chan error, out io.Writer) error {
+func (r *result) watch(ctx context.Context, o *options, p *launch.Spec, process *launch.Process, tail *steady.Client,
+	failed <-chan error, out io.Writer) error {
 	s := newSampler(ctx, process.PID(), p)
 	wait := func(until time.Time) error {
 		select {

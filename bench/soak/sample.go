@@ -46,7 +46,7 @@ type sampler struct {
 	cpu time.Duration
 }
 
-func newSampler(ctx context.Context, pid int, p *launch.Place) *sampler {
+func newSampler(ctx context.Context, pid int, p *launch.Spec) *sampler {
 	s := &sampler{pid: pid, dir: p.Dir, memory: observe.WatchMemory(ctx, pid), client: http.Client{Timeout: requestTimeout}}
 	if p.Metrics > 0 {
 		s.metrics = fmt.Sprintf("http://127.0.0.1:%d/metrics", p.Metrics)

@@ -184,13 +184,13 @@ type measurements struct {
 
 // one is one run on an empty directory: start, first record, idle, stop, start, record, kill, start, record, kill.
 func (m *measurements) one(ctx context.Context, o *freshOptions, res *result) error {
-	return o.InPlace("start", func(p *launch.Place) error {
+	return o.InPlace("start", func(p *launch.Spec) error {
 		if o.prepare != "" {
-			if err := o.runPrepare(p.Spec); err != nil {
+			if err := o.runPrepare(*p); err != nil {
 				return err
 			}
 		}
-		return m.lives(ctx, o, &p.Spec, res)
+		return m.lives(ctx, o, p, res)
 	})
 }
 

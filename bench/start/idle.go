@@ -55,7 +55,7 @@ func newIdleCommand() *cobra.Command {
 		Long: idleHelp,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return o.InPlace("start", func(p *launch.Place) error { return o.run(cmd.Context(), p, cmd.OutOrStdout()) })
+			return o.InPlace("start", func(p *launch.Spec) error { return o.run(cmd.Context(), p, cmd.OutOrStdout()) })
 		},
 	}
 	o.AddFlags(cmd, idleCommand)
@@ -84,7 +84,7 @@ type kind struct {
 	stays bool // the resource is not a connection
 }
 
-func (o *idleOptions) run(ctx context.Context, place *launch.Place, out io.Writer) (err error) {
+func (o *idleOptions) run(ctx context.Context, place *launch.Spec, out io.Writer) (err error) {
 	p, err := place.Start()
 	if err != nil {
 		return err

@@ -107,7 +107,7 @@ func onConnections(ctx context.Context, o *partitionsOptions, addr string, f fun
 var errUnfilled = errors.New("the partitions are not full yet: run again with the same options")
 
 // fill creates the topic, writes the missing segments of its partitions, and stops the broker.
-func fill(ctx context.Context, o *partitionsOptions, p *launch.Place) (err error) {
+func fill(ctx context.Context, o *partitionsOptions, p *launch.Spec) (err error) {
 	if err := os.MkdirAll(p.Dir, 0o755); err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (o *partitionsOptions) createTopic(conn *wire.Conn) error {
 }
 
 // load writes to the hot partitions for the given time, and returns the latency of each request.
-func load(ctx context.Context, o *partitionsOptions, p *launch.Place, d time.Duration) (all latencies, err error) {
+func load(ctx context.Context, o *partitionsOptions, p *launch.Spec, d time.Duration) (all latencies, err error) {
 	until := time.Now().Add(d)
 	var mu sync.Mutex
 	err = onConnections(ctx, o, p.Addr(), func(i int, conn *wire.Conn) error {

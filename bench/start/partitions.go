@@ -43,7 +43,7 @@ func newPartitionsCommand() *cobra.Command {
 			if o.partitions < 2 || o.segments < 1 || o.segmentBatches < 1 || o.batchBytes < 200 || o.hot < 1 || o.hot >= o.partitions {
 				return errors.New("--partitions must be more than --hot, which is at least 1; sizes must be positive")
 			}
-			return o.InPlace("start", func(p *launch.Place) error {
+			return o.InPlace("start", func(p *launch.Spec) error {
 				if o.data != "" {
 					p.Dir = o.data
 				}
@@ -77,7 +77,7 @@ type table struct {
 	failed error
 }
 
-func (o *partitionsOptions) run(ctx context.Context, p *launch.Place, out io.Writer) error {
+func (o *partitionsOptions) run(ctx context.Context, p *launch.Spec, out io.Writer) error {
 	t := &table{w: tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)} // Flush returns any write error
 	fmt.Fprintln(t.w, "start\tms: connected\tmetadata\tack, written\tack, other\tfetch, written\tfetch, other\tRSS then\tfiles then\tidle after s\tRSS when idle\teach\tfiles\tload ms: median\tp99\tmax\t")
 	t.idle = idleMemory(ctx, o, p)

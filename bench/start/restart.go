@@ -43,8 +43,8 @@ type start struct {
 }
 
 // idleMemory measures the memory of a broker without topics, in a separate directory.
-func idleMemory(ctx context.Context, o *partitionsOptions, p *launch.Place) int64 {
-	spec := p.Spec
+func idleMemory(ctx context.Context, o *partitionsOptions, p *launch.Spec) int64 {
+	spec := *p
 	spec.Dir += "-idle"
 	if os.Mkdir(spec.Dir, 0o755) != nil {
 		return 0
@@ -88,7 +88,7 @@ func awaitIdle(ctx context.Context, o *partitionsOptions, p *launch.Process) (u 
 
 // serve starts the broker, measures the times to its first responses with concurrent requests, and
 // then reads its memory.
-func serve(ctx context.Context, o *partitionsOptions, p *launch.Place) (s *start, err error) {
+func serve(ctx context.Context, o *partitionsOptions, p *launch.Spec) (s *start, err error) {
 	s = new(start)
 	if s.process, err = p.Start(); err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func serve(ctx context.Context, o *partitionsOptions, p *launch.Place) (s *start
 }
 
 // produce gets one record of a partition acknowledged.
-func (s *start) produce(ctx context.Context, p *launch.Place, partition int32) error {
+func (s *start) produce(ctx context.Context, p *launch.Spec, partition int32) error {
 	conn, err := s.process.Connect(ctx, p.Addr(), timeout)
 	if err != nil {
 		return err
@@ -153,7 +153,7 @@ func (s *start) produce(ctx context.Context, p *launch.Place, partition int32) e
 }
 
 // fetch reads the first records of a partition.
-func (s *start) fetch(ctx context.Context, p *launch.Place, partition int32) error {
+func (s *start) fetch(ctx context.Context, p *launch.Spec, partition int32) error {
 	conn, err := s.process.Connect(ctx, p.Addr(), timeout)
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func (s *start) fetch(ctx context.Context, p *launch.Place, partition int32) err
 }
 
 // afterStop starts a cleanly stopped broker, waits until it is idle, and puts it under load.
-func (t *table) afterStop(ctx context.Context, o *partitionsOptions, p *launch.Place) (err error) {
+func (t *table) afterStop(ctx context.Context, o *partitionsOptions, p *launch.Spec) (err error) {
 	s, err := serve(ctx, o, p)
 	if err != nil {
 		return err
@@ -201,7 +201,7 @@ func (t *table) afterStop(ctx context.Context, o *partitionsOptions, p *launch.P
 }
 
 // afterKill kills a broker under load and starts it.
-func (t *table) afterKill(ctx context.Context, o *partitionsOptions, p *launch.Place) error {
+func (t *table) afterKill(ctx context.Context, o *partitionsOptions, p *launch.Spec) error {
 	proc, err := p.Start()
 	if err != nil {
 		return err
@@ -246,7 +246,7 @@ func (t *table) afterKill(ctx context.Context, o *partitionsOptions, p *launch.P
 }
 
 // writeDirty leaves bytes in the page cache, as another program may.
-func (o *partitionsOptions) writeDirty(p *launch.Place) error {
+func (o *partitionsOptions) writeDirty(p *launch.Spec) error {
 	if o.dirty == 0 {
 		return nil
 	}

@@ -26,7 +26,6 @@ type runningBroker struct {
 	launch.Spec
 	name    string
 	process *launch.Process
-	log     *os.File
 }
 
 // runningBrokers holds the running brokers of a group of scenarios.
@@ -47,21 +46,17 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 		}
 	}
 	b := &runningBroker{Spec: r.programs.spec(name), name: name}
-	b.Dir = filepath.Join(r.dir, name)
+	b.Dir, b.Log = filepath.Join(r.dir, name), filepath.Join(r.dir, name+".log")
 	err := r.makeDir(b.Dir, brokerOf(name).volume)
 	if err != nil {
 		return nil, err
 	}
-	if b.log, err = os.Create(b.Dir + ".log"); err != nil {
-		return nil, err
-	}
-	b.Output = b.log
 	if b.process, err = b.start(); err != nil {
-		return nil, errors.Join(err, b.log.Close())
+		return nil, err
 	}
 	r.list = append(r.list, b)
 	if err := b.wait(ctx); err != nil {
-		return nil, fmt.Errorf("%s: %w\n%s", name, err, launch.Tail(b.log.Name(), logTailBytes))
+		return nil, fmt.Errorf("%s: %w\n%s", name, err, launch.Tail(b.Log, logTailBytes))
 	}
 	if d := brokerOf(name).warmUp; d > 0 && !r.cold {
 		return b, r.warmUp(ctx, b, d)
@@ -138,7 +133,6 @@ func (r *runningBrokers) stop() error {
 		if err := b.process.Terminate(stopTimeout); err != nil {
 			errs = append(errs, fmt.Errorf("stop %s: %w", b.name, err))
 		}
-		errs = append(errs, b.log.Close())
 	}
 	for _, unmount := range r.unmount {
 		errs = append(errs, unmount())
@@ -150,7 +144,7 @@ func (r *runningBrokers) stop() error {
 func (r *runningBrokers) logTails() error {
 	var errs []error
 	for _, b := range r.list {
-		errs = append(errs, fmt.Errorf("last log lines of %s:\n%s", b.name, launch.Tail(b.log.Name(), logTailBytes)))
+		errs = append(errs, fmt.Errorf("last log lines of %s:\n%s", b.name, launch.Tail(b.Log, logTailBytes)))
 	}
 	return errors.Join(errs...)
 }

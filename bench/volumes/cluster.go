@@ -57,7 +57,8 @@ type cluster struct {
 // start mounts the volumes of a row and starts a system on them.
 func (o *options) start(ctx context.Context, r *row, s system, dir string, undo *cleanup) (*cluster, error) {
 	c := &cluster{options: o, dir: dir}
-	specs, err := (&launch.Spec{Command: s.command(r, dir), Binary: s.binary, Dir: dir}).Nodes(r.nodes)
+	log := filepath.Join(dir, "brokers.log")
+	specs, err := (&launch.Spec{Command: s.command(r, dir), Binary: s.binary, Dir: dir, Log: log}).Nodes(r.nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -70,21 +71,15 @@ func (o *options) start(ctx context.Context, r *row, s system, dir string, undo 
 	}
 	undo.add(func() error { client.Close(); return nil })
 	c.admin = kadm.NewClient(client)
-	log, err := os.Create(filepath.Join(dir, "brokers.log"))
-	if err != nil {
-		return nil, err
-	}
-	undo.add(log.Close)
 	var last *launch.Process
 	for _, spec := range specs {
-		spec.Output = log
 		if last, err = spec.Start(); err != nil {
 			return nil, err
 		}
 		undo.add(last.Kill) // the data is discarded
 	}
 	if err := last.Until(ctx, startTimeout, func() error { return c.hasBrokers(ctx, r.nodes) }); err != nil {
-		return nil, fmt.Errorf("%w\n%s", err, launch.Tail(log.Name(), 2<<10))
+		return nil, fmt.Errorf("%w\n%s", err, launch.Tail(log, 2<<10))
 	}
 	return c, nil
 }

@@ -1,8 +1,10 @@
 package testkit
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -10,7 +12,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
+
+// untilInterval is the pause between two attempts of Until. It is short because benchmarks measure startup with it.
+const untilInterval = 200 * time.Microsecond
 
 // Process is a child process in a process group of its own. It is killed if its parent dies. It is safe for concurrent use.
 type Process struct {
@@ -18,6 +25,9 @@ type Process struct {
 	cmd     *exec.Cmd
 	exited  chan struct{}
 	err     error // of Wait, after exited is closed
+
+	log      string // the file of StartLogged
+	logStart int64  // where the output of this process begins in log
 }
 
 // Start executes cmd.
@@ -41,6 +51,26 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
+// StartLogged is like Start, and appends stdout and stderr to the file log, which it creates if necessary.
+func StartLogged(cmd *exec.Cmd, log string) (*Process, error) {
+	f, err := os.OpenFile(log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // the child has its own descriptor
+	end, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return nil, err
+	}
+	cmd.Stdout, cmd.Stderr = f, f
+	p, err := Start(cmd)
+	if err != nil {
+		return nil, err
+	}
+	p.log, p.logStart = log, end
+	return p, nil
+}
+
 // Run executes cmd, and kills it if it still runs at the end of the test.
 func Run(t testing.TB, cmd *exec.Cmd) *Process {
 	t.Helper()
@@ -49,15 +79,54 @@ func Run(t testing.TB, cmd *exec.Cmd) *Process {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		select {
-		case <-p.exited: // its id may belong to another process by now
-		default:
-			if err := p.Kill(); err != nil {
-				t.Error(err)
-			}
+		if !p.Running() {
+			return // its id may belong to another process by now
+		}
+		if err := p.Kill(); err != nil {
+			t.Error(err)
 		}
 	})
 	return p
+}
+
+// Until calls try at short intervals until it succeeds. It returns the last error if the process exits, if ctx ends, or if timeout
+// has passed since the start of the process. A try that is expensive should sleep first.
+func (p *Process) Until(ctx context.Context, timeout time.Duration, try func() error) error {
+	for {
+		err := try()
+		switch {
+		case err == nil:
+			return nil
+		case !p.Running():
+			return fmt.Errorf("the broker exited (%v): %w", p.err, err)
+		case ctx.Err() != nil:
+			return fmt.Errorf("%w: %v", ctx.Err(), err)
+		case time.Since(p.Started) > timeout:
+			return fmt.Errorf("not ready after %v: %w", timeout, err)
+		}
+		// Go's timers round up to a millisecond in an idle process.
+		pause := unix.NsecToTimespec(int64(untilInterval))
+		_ = unix.Nanosleep(&pause, nil) // a signal may end it early, which does not matter
+	}
+}
+
+// Output returns what has been written to the file of StartLogged since the process started.
+func (p *Process) Output() (string, error) {
+	text, err := os.ReadFile(p.log)
+	if err != nil {
+		return "", err
+	}
+	return string(text[p.logStart:]), nil
+}
+
+// Running reports whether the process has not exited yet.
+func (p *Process) Running() bool {
+	select {
+	case <-p.exited:
+		return false
+	default:
+		return true
+	}
 }
 
 // PID is the process id.

@@ -3,6 +3,9 @@ package testkit
 import (
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 )
@@ -26,5 +29,23 @@ func TestPollFails(t *testing.T) {
 			}()
 			wait(failing{t})
 		})
+	}
+}
+
+// A restarted node keeps the log of its earlier processes, but a test that waits for a line must not find an old one.
+func TestOutputOmitsEarlierProcesses(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "log")
+	for _, word := range []string{"first", "second"} {
+		p, err := StartLogged(exec.Command("echo", word), log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Wait()
+		if got, err := p.Output(); got != word+"\n" || p.Running() {
+			t.Errorf("output %q, %v, running %t", got, err, p.Running())
+		}
+	}
+	if all, err := os.ReadFile(log); string(all) != "first\nsecond\n" {
+		t.Errorf("the log has %q, %v", all, err)
 	}
 }

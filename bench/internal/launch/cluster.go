@@ -73,7 +73,7 @@ func FreePorts(ports ...*int) (err error) {
 	return nil
 }
 
-// StartTogether starts programs as the children of one shell, because kbench measures a single process tree. They share the output of the
+// StartTogether starts programs as the children of one shell, because kbench measures a single process tree. They share the log of the
 // first. After SIGTERM, the shell exits last.
 func StartTogether(specs []Spec) (*Process, error) {
 	script, words := "trap wait TERM;", []string{}
@@ -85,7 +85,7 @@ func StartTogether(specs []Spec) (*Process, error) {
 		script += fmt.Sprintf(` "${@:%d:%d}" &`, len(words)+1, len(args))
 		words = append(words, args...)
 	}
-	return start(append([]string{"bash", "-c", script + " wait", "cluster"}, words...), specs[0].Output)
+	return start(append([]string{"bash", "-c", script + " wait", "cluster"}, words...), specs[0].Log)
 }
 
 // AwaitBrokers waits until n brokers have joined the cluster at addr. Until then, it refuses topics with n replicas.

@@ -13,7 +13,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -21,8 +20,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"kserver/cmd/kbench/wire"
 	"kserver/internal/testkit"
@@ -37,9 +34,6 @@ const loopback = "127.0.0.1"
 // metricsPlaceholder is replaced with the metrics port.
 const metricsPlaceholder = "{metrics}"
 
-// pollInterval is the time between two attempts to connect to a broker that is starting.
-const pollInterval = 200 * time.Microsecond
-
 // dialTimeout bounds one attempt.
 const dialTimeout = 5 * time.Second
 
@@ -52,7 +46,7 @@ type Spec struct {
 	Port    int
 	Metrics int // port of the broker's metrics, 0 for none
 	Backend string
-	Output  io.Writer // receives the broker's stdout and stderr; nil discards them
+	Log     string // the file that the broker's stdout and stderr are appended to; empty discards them
 
 	// These fields apply only to a node of a cluster.
 	Node       int
@@ -90,13 +84,11 @@ func (s *Spec) Start() (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	return start(args, s.Output)
+	return start(args, s.Log)
 }
 
-func start(args []string, output io.Writer) (*Process, error) {
-	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr = output, output
-	p, err := testkit.Start(cmd)
+func start(args []string, log string) (*Process, error) {
+	p, err := testkit.StartLogged(exec.Command(args[0], args[1:]...), cmp.Or(log, os.DevNull))
 	if err != nil {
 		return nil, err
 	}
@@ -112,34 +104,6 @@ func (p *Process) Connect(ctx context.Context, addr string, timeout time.Duratio
 		return err
 	})
 	return conn, err
-}
-
-// Until calls try at short intervals until it succeeds. It returns the last error if the broker
-// exits, or if timeout has passed since the broker's start.
-func (p *Process) Until(ctx context.Context, timeout time.Duration, try func() error) error {
-	for {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-p.Exited():
-			return fmt.Errorf("the broker exited (%v): %w", p.Err(), err)
-		case <-ctx.Done():
-			return ctx.Err()
-		default:
-		}
-		if time.Since(p.Started) > timeout {
-			return fmt.Errorf("not ready after %v: %w", timeout, err)
-		}
-		nap(pollInterval)
-	}
-}
-
-// nap sleeps with the kernel's precision; Go's timers round up to a millisecond in an idle process.
-func nap(d time.Duration) {
-	ts := unix.NsecToTimespec(int64(d))
-	_ = unix.Nanosleep(&ts, nil) // a signal may end it early, which does not matter
 }
 
 // Tail returns the end of a log file, for error messages.

@@ -24,8 +24,7 @@ func TestArgs(t *testing.T) {
 }
 
 func TestProcess(t *testing.T) {
-	var out strings.Builder
-	s := &Spec{Command: "cat {dir}", Dir: "-", Output: &out}
+	s := &Spec{Command: "cat {dir}", Dir: "-"}
 	p, err := s.Start()
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -31,21 +30,15 @@ func (o *Options) AddFlags(cmd *cobra.Command, command string) {
 	f.BoolVar(&o.Keep, "keep", false, "keep the broker's directory; after a failure it is kept anyway")
 }
 
-// Place is the directory and the ports of one broker.
-type Place struct {
-	Spec        // complete: directory, ports and output are set
-	Log  string // name of the file both output streams go to
-}
-
 // InPlace creates a directory for a broker's data and log, finds a free port (and a metrics port if
 // the command line uses one), and calls f. It then removes the directory, unless --keep is set or f
 // failed. After a failure, the error includes the directory and the end of the broker's log.
-func (o *Options) InPlace(program string, f func(*Place) error) error {
-	return o.InCluster(program, 1, func(places []*Place) error { return f(places[0]) })
+func (o *Options) InPlace(program string, f func(*Spec) error) error {
+	return o.InCluster(program, 1, func(places []*Spec) error { return f(places[0]) })
 }
 
 // InCluster is InPlace for the n nodes of [Spec.Nodes].
-func (o *Options) InCluster(program string, n int, f func([]*Place) error) (err error) {
+func (o *Options) InCluster(program string, n int, f func([]*Spec) error) (err error) {
 	nodes, err := o.Nodes(n)
 	if err != nil {
 		return err
@@ -54,7 +47,7 @@ func (o *Options) InCluster(program string, n int, f func([]*Place) error) (err 
 	if err != nil {
 		return err
 	}
-	var places []*Place
+	var places []*Spec
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("%w\nkept: %s", err, base)
@@ -72,30 +65,21 @@ func (o *Options) InCluster(program string, n int, f func([]*Place) error) (err 
 		if n > 1 {
 			dir = filepath.Join(base, node.Dir)
 		}
-		p, logFile, placeErr := place(node, dir)
-		if placeErr != nil {
-			return placeErr
+		if err := node.place(dir); err != nil {
+			return err
 		}
-		defer func() { err = errors.Join(err, logFile.Close()) }()
-		places = append(places, p)
+		places = append(places, &node)
 	}
 	return f(places)
 }
 
-// place prepares the directory, the log and the metrics port of one broker in dir.
-func place(s Spec, dir string) (*Place, *os.File, error) {
-	p := &Place{Spec: s, Log: filepath.Join(dir, "broker.log")}
-	p.Dir = filepath.Join(dir, "data")
-	err := os.MkdirAll(p.Dir, 0o755)
-	if err != nil {
-		return nil, nil, err
-	}
-	for strings.Contains(p.Command, metricsPlaceholder) && (p.Metrics == 0 || p.Metrics == p.Port) {
-		if err := FreePorts(&p.Metrics); err != nil {
-			return nil, nil, err
+// place gives the broker a data directory and a log in dir, and a metrics port if it needs one.
+func (s *Spec) place(dir string) error {
+	s.Dir, s.Log = filepath.Join(dir, "data"), filepath.Join(dir, "broker.log")
+	for strings.Contains(s.Command, metricsPlaceholder) && (s.Metrics == 0 || s.Metrics == s.Port) {
+		if err := FreePorts(&s.Metrics); err != nil {
+			return err
 		}
 	}
-	logFile, err := os.Create(p.Log)
-	p.Output = logFile
-	return p, logFile, err
+	return os.MkdirAll(s.Dir, 0o755)
 }

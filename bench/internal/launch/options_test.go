@@ -2,7 +2,6 @@ package launch
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,18 +27,17 @@ func TestInPlace(t *testing.T) {
 		}
 		return names
 	}
-	err := o.InPlace("try", func(p *Place) error {
+	err := o.InPlace("try", func(p *Spec) error {
 		if st, err := os.Stat(p.Dir); err != nil || !st.IsDir() || p.Port == 0 || p.Metrics != 0 || p.Binary != "/x" || p.Backend != "epoll" || p.Command != DefaultCommand {
 			t.Errorf("%+v, %v", p, err)
 		}
-		_, err := fmt.Fprintln(p.Output, "hello")
-		return err
+		return os.WriteFile(p.Log, []byte("hello\n"), 0o644)
 	})
 	if err != nil || len(left()) != 0 {
 		t.Errorf("%v, left %q", err, left())
 	}
 	o.Command += " --metrics {metrics}"
-	err = o.InPlace("try", func(p *Place) error {
+	err = o.InPlace("try", func(p *Spec) error {
 		args, err := p.Args()
 		if last := args[len(args)-1]; p.Metrics == 0 || p.Metrics == p.Port || last != strconv.Itoa(p.Metrics) {
 			t.Errorf("metrics port %d, port %d, last word %q", p.Metrics, p.Port, last)
@@ -50,9 +48,8 @@ func TestInPlace(t *testing.T) {
 		t.Error(err)
 	}
 	broken := errors.New("broken")
-	err = o.InPlace("try", func(p *Place) error {
-		fmt.Fprintln(p.Output, "last words")
-		return broken
+	err = o.InPlace("try", func(p *Spec) error {
+		return errors.Join(broken, os.WriteFile(p.Log, []byte("last words\n"), 0o644))
 	})
 	if !errors.Is(err, broken) || !strings.Contains(err.Error(), "last words") || len(left()) != 1 {
 		t.Errorf("%v, left %q", err, left())
@@ -63,7 +60,7 @@ func TestInCluster(t *testing.T) {
 	o := Options{Spec: Spec{Command: "{node} {host}:{port} {controller} {voters}"}, BaseDir: t.TempDir()}
 	args := func(host string) (lines []string) {
 		o.Host = host
-		err := o.InCluster("try", 2, func(places []*Place) error {
+		err := o.InCluster("try", 2, func(places []*Spec) error {
 			if places[0].Dir == places[1].Dir || places[0].Log == places[1].Log {
 				t.Errorf("both are in %s", places[0].Dir)
 			}
