@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"kserver/internal/testkit/testport"
 	"kserver/interop/broker"
 )
 
@@ -21,7 +22,7 @@ type adoptedLogins struct {
 
 func newAdoptedLogins(t *testing.T) *adoptedLogins {
 	t.Helper()
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	if err != nil {
 		t.Fatal(err)
 	}

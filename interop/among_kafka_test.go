@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/testkit/testport"
 	"kserver/interop/broker"
 	"kserver/interop/wire"
 )
@@ -154,7 +155,7 @@ func (c *mixedCluster) startUnderKserver(settings map[string]string) {
 	ports := make([]int, 3)
 	for i := range ports {
 		var err error
-		if ports[i], err = broker.FreePort(); err != nil {
+		if ports[i], err = testport.Port(); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -213,14 +214,14 @@ func (c *mixedCluster) logf(format string, args ...any) {
 func (c *mixedCluster) startAll() {
 	c.t.Helper()
 	t := c.t
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	if err != nil {
 		t.Fatal(err)
 	}
 	controller := fmt.Sprintf("127.0.0.1:%d", port)
 	for _, id := range []int32{mixedController, 1, 2, mixedKserver} {
 		spec := c.spec(id)
-		if spec.Port, err = broker.FreePort(); err != nil {
+		if spec.Port, err = testport.Port(); err != nil {
 			t.Fatal(err)
 		}
 		address := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", spec.Port)

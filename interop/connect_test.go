@@ -17,7 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/interop/broker"
+	"kserver/internal/testkit/testport"
 	"kserver/interop/tools"
 )
 
@@ -50,7 +50,7 @@ func writeProperties(path string, settings map[string]string) error {
 // interface. connectors are for a standalone worker.
 func startConnect(t *testing.T, class string, settings map[string]string, connectors ...string) *connectWorker {
 	t.Helper()
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	if err != nil {
 		t.Fatal(err)
 	}

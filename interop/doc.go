@@ -4,8 +4,9 @@
 // response, the tests send raw requests built with kmsg. If a client is not installed, its tests
 // are skipped with a hint on how to install it, or fail if INTEROP_REQUIRE_ALL is set, as in run.sh.
 //
-// The package is a separate module, so that building kserver never needs these clients. It uses no
-// package of the server: everything goes through a socket, and the same tests run on any broker.
+// The package is a separate module, so that building kserver never needs these clients. From the
+// main module it imports only internal/testkit, for processes and ports. Everything else goes
+// through a socket, and the same tests run on any broker.
 // Apache Kafka 4.4 is the oracle: a test that fails there is wrong. An assertion whose expected
 // value was observed on Kafka says so in its comment.
 //

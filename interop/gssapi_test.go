@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/internal/testkit/testport"
 	"kserver/interop/broker"
 	"kserver/interop/tools"
 )
@@ -40,7 +41,7 @@ func startRealm(t *testing.T) *kerberosRealm {
 		}
 		programs[name] = path
 	}
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +115,7 @@ func (r *kerberosRealm) jaas(principal string) string {
 func TestGSSAPI(t *testing.T) {
 	t.Parallel()
 	java, realm := javaTools(t), startRealm(t)
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +192,7 @@ func TestKerberosKeyTypes(t *testing.T) {
 		t.Skip("it tests kserver's client")
 	}
 	realm := startRealm(t)
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	if err != nil {
 		t.Fatal(err)
 	}

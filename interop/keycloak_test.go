@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"kserver/interop/broker"
+	"kserver/internal/testkit/testport"
 	"kserver/interop/tools"
 )
 
@@ -34,7 +34,7 @@ const tokenSeconds = 40
 func startKeycloak(t *testing.T) *keycloak {
 	script, err := tools.UnpackKeycloak(t.TempDir())
 	available(t, err)
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	available(t, err)
 	cmd := exec.Command(script, "start-dev", "--http-host=127.0.0.1", fmt.Sprint("--http-port=", port), "--db=dev-mem",
 		"--bootstrap-admin-client-id=admin", "--bootstrap-admin-client-secret=admin", "--log-level=warn")

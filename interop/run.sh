@@ -18,7 +18,7 @@
 #
 # It installs what it needs (install.sh), builds kserver unless KSERVER_BINARY names one, starts the brokers on free
 # ports with fresh directories through the tests themselves, prints a table, and exits with 0 only when every test
-# passed. Brokers left over from an interrupted run are killed by process id.
+# passed. If a run is interrupted, its brokers die with the test process.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The tests of groups, transactions and logins by real clients.
@@ -60,15 +60,6 @@ while [ $# -gt 0 ]; do
 done
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/kserver-interop-XXXXXX")
-cleanup() {
-	# Brokers of a run that was cut short; each wrote its process id into its own directory.
-	for f in "$work"/*/*/pid "$work"/*/*/*/pid; do
-		[ -e "$f" ] || continue
-		pid=$(cat "$f")
-		if [ "$(readlink "/proc/$pid/cwd" 2>/dev/null)" = "$(dirname "$f")" ]; then kill -9 "$pid" || true; fi
-	done
-}
-trap cleanup EXIT
 trap 'exit 130' INT TERM
 
 echo "installing what is not there yet" >&2

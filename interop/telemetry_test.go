@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/testkit/testport"
 	"kserver/interop/broker"
 )
 
@@ -110,7 +111,7 @@ func telemetryBroker(t *testing.T) (addr, metrics string) {
 	if suite.spec.Kind != broker.Kserver {
 		t.Skip("the broker under test is no kserver that was started here")
 	}
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kserver/interop/broker"
+	"kserver/internal/testkit/testport"
 	"kserver/interop/tools"
 )
 
@@ -36,7 +36,7 @@ func startMinIO(t *testing.T) *url.URL {
 	if err != nil {
 		available(t, fmt.Errorf("%w: the package minio-server of conda-forge has it: %w", tools.ErrUnavailable, err))
 	}
-	port, err := broker.FreePort()
+	port, err := testport.Port()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -13,11 +12,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/testkit"
+	"kserver/internal/testkit/testport"
 	"kserver/interop/wire"
 )
 
@@ -45,7 +45,7 @@ type Spec struct {
 	Binary string
 	// Backend is kserver's --io.backend, empty for the default; unused for Apache.
 	Backend string
-	// Dir holds data, log file and pid file. It is created when missing.
+	// Dir holds the data and the log file. It is created when missing.
 	Dir string
 	// Port is the client port; 0 selects a free port.
 	Port int
@@ -88,10 +88,7 @@ type Broker struct {
 	formatted        bool      // Apache Kafka's storage tool has formatted the directory for server.properties
 	overrides        []string  // settings that kserver gets in addition to server.properties
 
-	cmd      *exec.Cmd
-	logStart int64         // where the output of cmd begins in the log file
-	done     chan struct{} // closed when the process has exited and exit is set
-	exit     error
+	process *testkit.Process // the latest one; nil before the first Launch
 }
 
 // Start starts a broker on the loopback interface and waits until it responds.
@@ -102,12 +99,12 @@ func Start(ctx context.Context, spec Spec) (*Broker, error) {
 		return nil, err
 	}
 	if b.port == 0 {
-		if b.port, err = FreePort(); err != nil {
+		if b.port, err = testport.Port(); err != nil {
 			return nil, err
 		}
 	}
 	if spec.Kind == Apache {
-		if b.controller, err = FreePort(); err != nil {
+		if b.controller, err = testport.Port(); err != nil {
 			return nil, err
 		}
 		b.voters = []*Broker{b}
@@ -137,12 +134,12 @@ func (b *Broker) RegistryURL() string { return "http://" + loopback(b.registry) 
 // findPorts assigns a free port to the registry, and to each additional listener that has port 0.
 func (b *Broker) findPorts() (err error) {
 	if b.spec.Registry {
-		if b.registry, err = FreePort(); err != nil {
+		if b.registry, err = testport.Port(); err != nil {
 			return err
 		}
 	}
 	for strings.Contains(b.spec.Listeners+",", ":0,") {
-		port, err := FreePort()
+		port, err := testport.Port()
 		if err != nil {
 			return err
 		}
@@ -190,24 +187,25 @@ func (b *Broker) Kind() Kind { return b.spec.Kind }
 func (b *Broker) ID() int32 { return int32(b.id) }
 
 // PID is the id of the node's latest process.
-func (b *Broker) PID() int { return b.cmd.Process.Pid }
+func (b *Broker) PID() int { return b.process.PID() }
 
 // Output returns what the node's latest process has logged so far.
-func (b *Broker) Output() (string, error) {
-	text, err := os.ReadFile(b.LogFile())
-	if err != nil {
-		return "", err
-	}
-	return string(text[b.logStart:]), nil
-}
+func (b *Broker) Output() (string, error) { return b.process.Output() }
 
-// Run starts the process of a stopped broker and waits until it responds.
+// Run starts the process of a stopped broker and waits until it responds to a request. A successful connect
+// is not enough: the kernel may still hold the listening socket of an earlier process.
 func (b *Broker) Run(ctx context.Context) error {
 	if err := b.Launch(); err != nil {
 		return err
 	}
-	if err := b.Await(ctx); err != nil {
-		return errors.Join(err, b.Kill())
+	ctx, cancel := context.WithTimeout(ctx, StartTimeout) // also bounds a TLS handshake
+	defer cancel()
+	err := b.process.Until(ctx, StartTimeout, func() error {
+		time.Sleep(10 * time.Millisecond)
+		return b.probe(ctx)
+	})
+	if err != nil {
+		return errors.Join(fmt.Errorf("start the broker, see %s: %w", b.LogFile(), err), b.Kill())
 	}
 	return nil
 }
@@ -218,58 +216,17 @@ func (b *Broker) Launch() error {
 	if err != nil {
 		return err
 	}
-	log, err := os.OpenFile(b.LogFile(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	if b.logStart, err = log.Seek(0, io.SeekEnd); err != nil {
-		return err
-	}
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = b.spec.Dir
 	// kserver reads KSERVER_ and KAFKA_ variables as settings, but here they configure the tests.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "KSERVER_") || strings.HasPrefix(v, "KAFKA_")
 	})
-	cmd.Stdout, cmd.Stderr = log, log
-	// Use a separate process group, so that Ctrl-C in the test run does not reach the broker first.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", argv[0], err)
+	p, err := testkit.StartLogged(cmd, b.LogFile())
+	if err == nil {
+		b.process = p
 	}
-	b.cmd, b.done = cmd, make(chan struct{})
-	go func() {
-		b.exit = cmd.Wait()
-		close(b.done)
-	}()
-	pid := strconv.Itoa(cmd.Process.Pid)
-	if err := os.WriteFile(filepath.Join(b.spec.Dir, "pid"), []byte(pid), 0o644); err != nil {
-		return errors.Join(err, b.Kill())
-	}
-	return nil
-}
-
-// Await waits until a launched broker responds to a request. A successful connect is not enough: the
-// kernel may still hold the listening socket of an earlier process.
-func (b *Broker) Await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
-	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := b.probe(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-b.done:
-			return fmt.Errorf("the broker exited during startup (%v), see %s", b.exit, b.LogFile())
-		case <-ctx.Done():
-			return fmt.Errorf("the broker does not respond (%v), see %s: %w", err, b.LogFile(), ctx.Err())
-		}
-	}
+	return err
 }
 
 // probe sends an ApiVersions request.
@@ -290,49 +247,32 @@ func (b *Broker) probe(ctx context.Context) error {
 // Terminate sends SIGTERM and waits for the process to exit. kserver must exit with status 0; Apache
 // Kafka's JVM reports the signal as 143.
 func (b *Broker) Terminate() error {
-	if err := b.signal(syscall.SIGTERM); err != nil {
-		return err
+	if b.process == nil {
+		return errNeverStarted
 	}
-	select {
-	case <-b.done:
-	case <-time.After(StopTimeout):
-		return errors.Join(fmt.Errorf("still running %v after SIGTERM", StopTimeout), b.Kill())
+	if b.Running() {
+		if err := b.process.Terminate(StopTimeout); err != nil {
+			return err
+		}
 	}
-	var status *exec.ExitError
-	if errors.As(b.exit, &status) && b.spec.Kind == Apache && status.ExitCode() == 143 {
+	if b.spec.Kind == Apache && b.process.Wait() == 143 {
 		return nil
 	}
-	return b.exit
+	return b.process.Err()
 }
 
 // Kill ends the process with SIGKILL, as a crash would.
 func (b *Broker) Kill() error {
-	if err := b.signal(syscall.SIGKILL); err != nil {
-		return err
+	switch {
+	case b.process == nil:
+		return errNeverStarted
+	case !b.Running():
+		return nil // its id may belong to another process by now
 	}
-	<-b.done
-	return nil
+	return b.process.Kill()
 }
+
+var errNeverStarted = errors.New("the broker was never started")
 
 // Running reports whether the process is alive.
-func (b *Broker) Running() bool {
-	if b.cmd == nil {
-		return false
-	}
-	select {
-	case <-b.done:
-		return false
-	default:
-		return true
-	}
-}
-
-func (b *Broker) signal(sig syscall.Signal) error {
-	if b.cmd == nil {
-		return errors.New("the broker was never started")
-	}
-	if err := b.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return err
-	}
-	return nil
-}
+func (b *Broker) Running() bool { return b.process != nil && b.process.Running() }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+
+	"kserver/internal/testkit/testport"
 )
 
 // The values of process.roles for dedicated nodes.
@@ -41,13 +43,13 @@ func startNodes(ctx context.Context, spec Spec, size int, role string, controlle
 		b := &Broker{spec: spec, id: len(controllers) + i + 1, role: role}
 		b.spec.Dir = filepath.Join(spec.Dir, strconv.Itoa(b.id))
 		var errs [3]error
-		b.port, errs[0] = FreePort()
+		b.port, errs[0] = testport.Port()
 		switch role {
 		case roleBroker:
 		case roleController:
 			b.controller = b.port
 		default:
-			b.controller, errs[1] = FreePort()
+			b.controller, errs[1] = testport.Port()
 		}
 		errs[2] = b.findPorts()
 		if err := errors.Join(errs[:]...); err != nil {

@@ -2,7 +2,6 @@
 // from its binary, or Apache Kafka from the jars that package tools resolves. A node that began as Apache
 // Kafka can change to kserver and back, with the same server.properties.
 //
-// A Broker owns a directory and a port. Both stay the same across restarts, so clients can reconnect. A
-// Broker signals only the process it started, through its process handle. It is not safe for concurrent
-// use.
+// A Broker owns a directory and a port. Both stay the same across restarts, so clients can reconnect. Its
+// process is a [testkit.Process], which is killed if the test dies. A Broker is not safe for concurrent use.
 package broker

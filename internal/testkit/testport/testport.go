@@ -36,7 +36,6 @@ func Port() (int, error) {
 func address(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 
 // reserve uses an abstract socket as a lock, which the kernel releases even if the process is killed.
-// The interop module takes the same locks.
 func reserve() (port, lock int, err error) {
 	for range 100 {
 		port = firstPort + rand.IntN(portCount)
