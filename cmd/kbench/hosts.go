@@ -49,7 +49,8 @@ func startCrew(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic, s
 		}
 	}
 	c := &crew{cmd: cmd, o: o, recorded: recorded}
-	if c.cluster, err = connect(cmd.Context(), o); err != nil {
+	c.cluster, err = connect(cmd.Context(), o)
+	if err != nil {
 		return nil, err
 	}
 	md, err := c.cluster.admin.BrokerMetadata(cmd.Context())

@@ -62,7 +62,8 @@ func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.remoteBrokers, err = o.remote.watchBrokers(cmd.Context()); err != nil {
+	t.remoteBrokers, err = o.remote.watchBrokers(cmd.Context())
+	if err != nil {
 		t.close()
 		return nil, err
 	}

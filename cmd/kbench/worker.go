@@ -139,7 +139,8 @@ func (w *worker) serveSteps(ctx context.Context, runner stepRunner) error {
 		if err != nil || m.Step == nil {
 			return errors.Join(err, errInterrupted)
 		}
-		if m.Result, err = runner.run(m.Step); err != nil {
+		m.Result, err = runner.run(m.Step)
+		if err != nil {
 			return err
 		}
 		w.Send(m)

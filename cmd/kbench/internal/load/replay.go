@@ -42,7 +42,8 @@ type Replay struct {
 func NewReplay(o *ProduceOptions, set *traffic.Topics, p *traffic.Producers, topics []string) (r *Replay, err error) {
 	const defaultMaxBatch, maxBufferedRecords, maxBufferedBytes = 1 << 20, 4 << 20, 1 << 30
 	r = &Replay{set: set, producers: p, topics: topics}
-	if o.Codec, err = wire.ParseCodec(p.Codec); err != nil {
+	o.Codec, err = wire.ParseCodec(p.Codec)
+	if err != nil {
 		return nil, err
 	}
 	o.Replay, o.Topic, o.Producers, o.Rate, o.RecordSize = r, topics[0], p.Count, p.Rate, int(p.Size.Mean())
