@@ -66,6 +66,7 @@ func parse(text string) error {
 
 func TestBadText(t *testing.T) {
 	const producers = "topics t\nproducers rate=1 size=1 "
+	const compacted = "topics t cleanup.policy=compact,delete\nproducers rate=1 size=1"
 	for text, want := range map[string]string{
 		"topics":                              "need a name",
 		"topics count=2":                      "need a name",
@@ -87,6 +88,9 @@ func TestBadText(t *testing.T) {
 		"topics t\nproducers rate=1 size=1:0": "with their percentages",
 		producers + "batch=0.5":               "at least 1",
 		producers + "batch=1e6 headers=1000":  "a batch 1000000 records",
+		producers + "request=100001":          "a request may have",
+		producers + "batch=1e4 request=1001":  "a request may have",
+		compacted:                             "need keys",
 		producers + "codec=brotli":            "brotli",
 		producers + "acks=2":                  "acks must be",
 		producers + "acks=1 transaction=5":    "need acks=all",
@@ -163,4 +167,10 @@ func TestSummaryKeepsTheMean(t *testing.T) {
 			t.Errorf("%v with the mean %v became %v with %v", d, d.Mean(), short, short.Mean())
 		}
 	})
+}
+
+func TestSummaryKeepsTombstonesApart(t *testing.T) {
+	if got := (Distribution{{0, 3}, {1000, 97}}).Summary().String(); got != "0:3,1000:97" {
+		t.Errorf("3 %% of tombstones became %s", got)
+	}
 }

@@ -349,7 +349,12 @@ func TestSystems(t *testing.T) {
 	if diff := cmp.Diff(System{Name: "a", Address: "127.0.0.1:9092", PID: 12, Dir: "/data,x"}, s); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	for _, bad := range []string{"", "a", "=h:1", "a b=h:1", "a=h", "a=h:1,x", "a=h:1,-1"} {
+	s, err = ParseSystem("a=h:1,12@h,13@user@i")
+	if diff := cmp.Diff(System{Name: "a", Address: "h:1", RemoteBrokers: []string{"12@h", "13@user@i"}}, s); err != nil || diff != "" {
+		t.Errorf("%v\n%s", err, diff)
+	}
+	const servers = "a=h:9092,i:9092" // the second port must not be read as a process id
+	for _, bad := range []string{"", "a", "=h:1", "a b=h:1", "a=h", "a=h:1,x", "a=h:1,-1", servers} {
 		if _, err := ParseSystem(bad); !errors.Is(err, ErrSystem) {
 			t.Errorf("%q: %v", bad, err)
 		}
