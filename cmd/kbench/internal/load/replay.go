@@ -91,7 +91,7 @@ func (p *kgoProducer) replay(ctx, drain context.Context, clock pace.Clock) error
 	// A request is due with its first record. The producers begin at random times, so that they do not send in step.
 	schedule := pace.Split(p.m.Window.Start, p.o.Rate/float64(p.o.Producers), 0, 1)
 	delay := rand.Float64() * schedule.Interval * g.Batch.Mean() * g.Request
-	if delay >= float64(end-schedule.Start) {
+	if p.o.Rate == 0 || delay >= float64(end-schedule.Start) { // a tiny rate can be scaled to 0, which a schedule takes for no limit
 		return nil
 	}
 	schedule.Start += int64(delay)
