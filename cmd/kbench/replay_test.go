@@ -85,6 +85,20 @@ func TestRunRecordedTraffic(t *testing.T) {
 	}
 }
 
+// The batches of the file exceed the limit of their topic, so the producers must split them.
+func TestReplayObeysMaxMessageBytes(t *testing.T) {
+	t.Parallel()
+	address := startForReplay(t)
+	for _, limit := range []string{"20000", "1500"} {
+		lines := "topics t max.message.bytes=" + limit + "\nproducers rate=900 size=100 batch=300"
+		small := strings.Replace(shop, "topics    idle count=2", lines, 1)
+		r := measured(t, "run", writeScenario(t, "shop", small), "-b", address, "--warm-up", "0s", "-d", "500ms")
+		if line := r.Replay[len(r.Replay)-1]; line.Name != "t" || line.Generated == 0 {
+			t.Errorf("%s bytes: %+v", limit, line)
+		}
+	}
+}
+
 // An open transaction would block the consumers in all later steps of a search.
 func TestOverloadLeavesNoOpenTransaction(t *testing.T) {
 	t.Parallel()

@@ -42,6 +42,10 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 	case 1:
 		acks = kgo.LeaderAck()
 	}
+	batchBytes := o.BatchBytes
+	if o.Replay == nil {
+		batchBytes = max(batchBytes, o.Payload.Largest()+recordOverheadBytes)
+	}
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(o.Brokers...),
 		kgo.ClientID(o.ClientID),
@@ -49,7 +53,7 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RequiredAcks(acks),
 		kgo.ProducerBatchCompression(kgoCodec(int8(o.Codec))),
-		kgo.ProducerBatchMaxBytes(int32(max(o.BatchBytes, o.Payload.Largest()+recordOverheadBytes))),
+		kgo.ProducerBatchMaxBytes(int32(batchBytes)),
 		kgo.ProducerLinger(o.Linger),
 		kgo.MaxBufferedRecords(o.Buffered),
 		kgo.DisableClientMetrics(),

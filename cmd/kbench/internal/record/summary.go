@@ -148,15 +148,13 @@ func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
 
 // makeAcceptable lets the topics of a set accept what their producers send, although those are merged or assumed.
 func makeAcceptable(out *traffic.Topics, set []*topic) {
-	const batchOverhead = 1 << 10
+	const batchOverhead = 1 << 10 // a replay's batches may exceed its largest record by this much
 	limit := 0
 	for _, t := range set {
 		limit = max(limit, (&traffic.Topics{Config: t.config}).MaxMessageBytes())
 	}
 	for _, p := range out.Producers {
-		if p.LargestRecord() > limit {
-			limit = p.LargestRecord() + batchOverhead
-		}
+		limit = max(limit, p.LargestRecord()+batchOverhead)
 		if out.Compacted() && p.Keys == 0 {
 			p.Keys = assumedKeys
 		}

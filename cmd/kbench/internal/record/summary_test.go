@@ -1,0 +1,72 @@
+package record
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"kserver/cmd/kbench/traffic"
+	"kserver/protocol/recordbatch"
+)
+
+// grownBy returns a topic that has got so many records, without a sample.
+func grownBy(records int64, config map[string]string) *topic {
+	return &topic{partitions: []partition{{end: records, grown: records, total: records}}, config: config, tallies: map[class]*tally{}}
+}
+
+// withSample gives a topic a sample of one record without a key.
+func withSample(t *testing.T, to *topic, valueBytes int) *topic {
+	t.Helper()
+	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{})
+	b.Append(0, nil, make([]byte, valueBytes))
+	batch, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	new(recorder).tallyBatches(to, 0, []recordbatch.Batch{batch}, moments{}, moments{})
+	return to
+}
+
+func TestTopicsWithoutASample(t *testing.T) {
+	compact := map[string]string{"cleanup.policy": "compact"}
+	quiet, busy, denied := grownBy(90, nil), grownBy(900, compact), grownBy(800, compact)
+	denied.denied = true
+	r := &recorder{elapsed: time.Second}
+	r.topics = []*topic{quiet, busy, denied, withSample(t, grownBy(1000, nil), 50), withSample(t, grownBy(100, nil), 700)}
+	text, err := r.file()
+	if err != nil || !strings.Contains(text, "the records of 2 topic(s), which were deleted at once") {
+		t.Errorf("%v\n%s", err, text)
+	}
+	for one, want := range map[*topic]struct {
+		size float64
+		keys int
+	}{quiet: {700, 0}, busy: {50, assumedKeys}, denied: {assumedBytes, assumedKeys}} {
+		set := r.describe("t", []*topic{one})
+		if p := set.Producers[0]; p.Rate != float64(one.total()) || p.Size.Mean() != want.size || p.Keys != want.keys {
+			t.Errorf("%d records: %+v, want %+v", one.total(), p, want)
+		}
+		if _, err := traffic.ParseArgs(traffic.Traffic{set}.Args()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestSetsAcceptTheirRecords(t *testing.T) {
+	limited := func(limit string, valueBytes int) *topic {
+		return withSample(t, grownBy(1, map[string]string{traffic.MaxMessageKey: limit}), valueBytes)
+	}
+	for name, tt := range map[string]struct {
+		set      []*topic
+		from, to int
+	}{
+		"the topic's own limit":         {[]*topic{limited("5000", 100)}, 5000, 5000},
+		"the largest limit of a set":    {[]*topic{limited("5000", 100), limited("9000000", 100)}, 9_000_000, 9_000_000},
+		"a record that fits compressed": {[]*topic{limited("5000", 8000)}, 9000, 10_000},
+		"a record near the limit":       {[]*topic{limited("5000", 4900)}, 5900, 6900},
+	} {
+		r := &recorder{elapsed: time.Second}
+		if limit := r.describe("t", tt.set).MaxMessageBytes(); limit < tt.from || limit > tt.to {
+			t.Errorf("%s: %d bytes, want %d to %d", name, limit, tt.from, tt.to)
+		}
+	}
+}
