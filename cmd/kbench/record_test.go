@@ -173,6 +173,76 @@ func TestRecordKeepsSecretsAndOnlyReads(t *testing.T) {
 	}
 }
 
+// recorded records with the names of the topics, and returns the file.
+func (f *front) recorded(t *testing.T, beforeEnds func(round int)) (file string) {
+	t.Helper()
+	file = filepath.Join(t.TempDir(), "recorded.scenario")
+	if out, err := execute(t, f.record(beforeEnds, "--out", file, "--names")...); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return file
+}
+
+func TestRecordFollowsNewPartitions(t *testing.T) {
+	t.Parallel()
+	f, ctx := startFront(t), t.Context()
+	admin := adminOf(t, f.address)
+	if _, err := admin.CreateTopic(ctx, 1, 1, nil, "old"); err != nil {
+		t.Fatal(err)
+	}
+	producer := f.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	file := f.recorded(t, func(round int) {
+		if round == 0 {
+			_, createErr := admin.CreateTopic(ctx, 1, 1, map[string]*string{"max.message.bytes": new("5000")}, "new")
+			added, err := admin.CreatePartitions(ctx, 2, "old")
+			if err = errors.Join(createErr, err, added.Error()); err != nil {
+				t.Error(err)
+			}
+		}
+		records := []*kgo.Record{{Topic: "old", Partition: 2, Value: make([]byte, 111)}, {Topic: "new", Value: make([]byte, 222)}}
+		if err := producer.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			t.Error(err)
+		}
+	})
+	wantFile(t, file, "old partitions=3", "size=111", "max.message.bytes=5000", "size=222", "3 partition(s) that appeared")
+}
+
+// Both topics get a batch with three keys in every partition. Only the times show which batches were sent together.
+func TestRecordEstimatesBatchesPerRequest(t *testing.T) {
+	t.Parallel()
+	const partitions, keys = 200, 3
+	topics := map[string]struct {
+		gap      time.Duration // from one partition's batch to the next
+		from, to float64
+	}{"round-robin": {time.Millisecond, 2, 6}, "all-at-once": {0, 150, partitions}}
+	f, ctx, start := startFront(t), t.Context(), time.Now()
+	for name := range topics {
+		if _, err := adminOf(t, f.address).CreateTopic(ctx, partitions, 1, nil, name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	producer := f.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing())
+	s, err := scenario.Read(f.recorded(t, func(round int) {
+		for name, topic := range topics {
+			for i := range partitions * keys {
+				at := start.Add(time.Duration(round)*time.Second + time.Duration(i/keys)*topic.gap)
+				producer.Produce(ctx, &kgo.Record{Topic: name, Partition: int32(i / keys), Key: fmt.Append(nil, i), Timestamp: at}, nil)
+			}
+		}
+		if err := producer.Flush(ctx); err != nil {
+			t.Error(err)
+		}
+	}))
+	if err != nil || len(s.Traffic) != len(topics) {
+		t.Fatal(s, err)
+	}
+	for _, set := range s.Traffic {
+		if got, want := set.Producers[0].Request, topics[set.Name]; got < want.from || got > want.to {
+			t.Errorf("%s: %v batches in a request, want %v to %v", set.Name, got, want.from, want.to)
+		}
+	}
+}
+
 func TestRecordManyTopics(t *testing.T) {
 	t.Parallel()
 	const topics, valueBytes, maxBytes, maxMemory = 3000, 4000, 1 << 20, 256 << 20

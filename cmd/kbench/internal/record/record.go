@@ -60,7 +60,7 @@ type topic struct {
 	// offsets is the weight of all sampled batches, markers included, and bytes what they took of the budget.
 	offsets float64
 	bytes   int64
-	next    int   // the partition with which the next sample begins
+	next    int   // where the next sample begins, in the order of sampleTopic
 	denied  bool  // reading it is not allowed
 	readers []int // the members of each of its groups
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -60,28 +61,32 @@ func (r *recorder) sampleRound(ctx context.Context, round int, deadline time.Tim
 
 // sampleTopic reads about as many bytes as are allowed, and from each partition in proportion to its rate.
 func (r *recorder) sampleTopic(ctx context.Context, t *topic, allowed int64) {
-	var chosen []int
+	// The order is shuffled, because a round-robin producer writes to neighbouring partitions at nearly the same time. A sample of
+	// neighbours would overstate its batches per request. The seed is fixed, so that each round continues the previous one.
+	order := rand.New(rand.NewPCG(0, 0)).Perm(len(t.partitions))
+	var chosen []int // positions in order
 	var grown int64
 	active := 0
 	for _, p := range t.partitions {
 		if p.grown > 0 {
 			active++
 		}
-		if len(chosen) < maxPartitionsInRound && t.partitions[t.next].grown > 0 {
-			chosen, grown = append(chosen, t.next), grown+t.partitions[t.next].grown
+		if next := t.partitions[order[t.next]]; len(chosen) < maxPartitionsInRound && next.grown > 0 {
+			chosen, grown = append(chosen, t.next), grown+next.grown
 		}
 		t.next = (t.next + 1) % len(t.partitions)
 	}
 	limit, markers, written, sampled := t.bytes+allowed, moments{}, moments{}, 0
-	for _, i := range chosen {
+	for _, position := range chosen {
 		if t.bytes >= limit || t.denied {
 			break
 		}
+		i := order[position]
 		p := &t.partitions[i]
 		batches := r.read(ctx, t, i, int64(float64(allowed)*float64(p.grown)/float64(grown)))
 		r.tallyBatches(t, i, batches, markers, written)
 		sampled++
-		t.next = (i + 1) % len(t.partitions)
+		t.next = (position + 1) % len(t.partitions)
 	}
 	markers.countTransactions()
 	written.countCompanions(float64(active-1) / float64(max(1, sampled-1)))
