@@ -76,7 +76,7 @@ With --hosts, the load comes from other machines.`,
 }
 
 // notInSearch are the flags of a workload that make no sense for several runs at changing rates.
-var notInSearch = []string{"backlog", "verify", "manifest", "start-at", "in-flight"}
+var notInSearch = []string{"backlog", "verify", "manifest", "start-at", "in-flight", "scale-producers"}
 
 func (o *capacityOptions) search(cmd *cobra.Command) error {
 	var c check
@@ -144,7 +144,7 @@ func (o *capacityOptions) find(cmd *cobra.Command, runner stepRunner, given map[
 		result.Overloaded = true
 	case o.replay.traffic != nil:
 		found.Times = best.Rate / o.replay.traffic.Totals().Rate
-		found.Confirm = o.trafficConfirmation(given, found.Times)
+		found.Confirm = o.trafficConfirmation(given, found.Times, float64(best.Producers)/float64(l.Producers))
 	default:
 		found.Confirm = o.confirmation(given, best, result.Endpoint.Partitions)
 	}

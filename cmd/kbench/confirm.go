@@ -41,8 +41,9 @@ func (o *capacityOptions) confirmation(given map[string]string, best *report.Ste
 	return commandLine(single, given)
 }
 
-// trafficConfirmation is confirmation for recorded traffic. It returns "" if that has not come from a file.
-func (o *capacityOptions) trafficConfirmation(given map[string]string, times float64) string {
+// trafficConfirmation is confirmation for recorded traffic. times and producers are the factors of its rates and its producers.
+// It returns "" if the traffic has not come from a file.
+func (o *capacityOptions) trafficConfirmation(given map[string]string, times, producers float64) string {
 	if o.replay.file == "" {
 		return ""
 	}
@@ -50,6 +51,9 @@ func (o *capacityOptions) trafficConfirmation(given map[string]string, times flo
 		delete(given, name)
 	}
 	given["scale"], given["duration"] = strconv.FormatFloat(times, 'g', 3, 64), o.common.duration.String()
+	if producers != 1 {
+		given["scale-producers"] = strconv.FormatFloat(producers, 'g', -1, 64)
+	}
 	return commandLine(newRunCommand(), given, command.Quote(o.replay.file))
 }
 

@@ -30,8 +30,8 @@ type replayOptions struct {
 const scaleUsage = "multiply the rates of recorded traffic by this factor"
 
 func (o *replayOptions) register(f *pflag.FlagSet) {
-	o.producers = 1
 	f.Float64Var(&o.scale, "scale", 1, scaleUsage)
+	f.Float64Var(&o.producers, "scale-producers", 1, "multiply the producers of recorded traffic by this factor, at the same total rate")
 	f.StringArrayVar(&o.lines, scenario.TrafficFlag, nil, "a line of recorded traffic")
 	f.Lookup(scenario.TrafficFlag).Hidden = true // users give a scenario file
 }
@@ -66,7 +66,7 @@ func (o *workload) useScenario(file string) error {
 func (o *workload) validateTraffic(c *check) {
 	r, f := &o.replay, o.common.flags
 	if len(r.lines) == 0 {
-		c.refuse(f, "it needs a scenario with recorded traffic", "scale")
+		c.refuse(f, "it needs a scenario with recorded traffic", "scale", "scale-producers")
 		return
 	}
 	c.refuse(f, "the recorded traffic decides that; edit its file", decidedByTraffic...)
@@ -76,6 +76,7 @@ func (o *workload) validateTraffic(c *check) {
 	c.rule(err == nil, "%v", err)
 	rate := r.scale * r.traffic.Totals().Rate
 	c.rule(r.scale > 0 && rate <= maxRate, "--scale must be positive, and give at most %g records a second", maxRate)
+	c.rule(r.producers > 0, "--scale-producers must be positive")
 	for i, t := range r.traffic {
 		set := topicSet{scenario.TopicNames(fmt.Sprint(o.common.topic, "-", i), t.Count), t.Partitions, cmp.Or(t.Replicas, -1), t.Config, true}
 		maps.Copy(set.config, o.common.topicConfig)

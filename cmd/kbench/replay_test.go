@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"os"
@@ -9,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"kserver/cmd/kbench/internal/report"
 )
@@ -136,6 +140,42 @@ func TestCapacityOfRecordedTraffic(t *testing.T) {
 	wantNoTopics(t, address)
 }
 
+// limitedProducers is a stepRunner for shop, in which each producer sends at most 60 records a second.
+type limitedProducers struct{}
+
+func (limitedProducers) describe() searchLoad {
+	return searchLoad{Result: new(report.Result), Start: shopRate, RecordSize: 100, Cores: 1, Producers: 4, MaxProducers: 8}
+}
+
+func (limitedProducers) run(step *report.Step) (*report.Result, error) {
+	step.Achieved = min(step.Rate, 60*float64(step.Producers))
+	step.Behind = step.Achieved < step.Rate
+	return &report.Result{Produce: new(report.Flow)}, nil
+}
+
+func (limitedProducers) close() {}
+
+func TestConfirmationHasTheAddedProducers(t *testing.T) {
+	t.Parallel()
+	o, cmd := new(capacityOptions), new(cobra.Command)
+	o.register(cmd.Flags())
+	cmd.SetContext(t.Context())
+	cmd.SetErr(io.Discard)
+	err := cmd.ParseFlags([]string{"-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms"})
+	err = cmp.Or(err, o.useScenario(writeScenario(t, "shop", shop)))
+	if _, invalid := o.validate(new(check)); err != nil || invalid != nil {
+		t.Fatal(err, invalid)
+	}
+	search, err := o.find(cmd, limitedProducers{}, givenFlags(cmd.Flags()))
+	if err != nil || search.Capacity.Producers != 8 {
+		t.Fatalf("%+v, %v", search, err)
+	}
+	out, err := asProcess(t, search.Capacity.Confirm).Output()
+	if err != nil || !strings.Contains(string(out), "8 producer(s)") {
+		t.Errorf("%s: %v\n%s", search.Capacity.Confirm, err, out)
+	}
+}
+
 func TestCompareRecordedTraffic(t *testing.T) {
 	a, b, ssh := startForReplay(t), startForReplay(t), newFakeSSH(t)
 	t.Setenv(asKbench, "1")
@@ -179,6 +219,8 @@ func TestWrongUsageOfRecordedTraffic(t *testing.T) {
 		"run FILE --scale 0":                     "--scale must be positive",
 		"run FILE --scale NaN":                   "--scale must be positive",
 		"run FILE --scale Inf":                   "--scale must be positive",
+		"run FILE --scale-producers NaN":         "--scale-producers must be positive",
+		"capacity FILE --scale-producers 2":      "--scale-producers does not apply",
 		"run FILE --codec zstd":                  "edit its file",
 		"capacity FILE --driver raw":             "needs --driver real",
 		"e2e --scale 2":                          "needs a scenario with recorded traffic",
