@@ -116,6 +116,29 @@ func (c *connection) deleteFamily(name string) {
 	c.deleteTopics(names...)
 }
 
+// deleteGroups deletes the consumer groups whose names begin with a prefix, which must have a random part. It first removes their
+// members: those of a lost process stay until their session timeout. Errors are ignored, because the cluster removes such a group
+// by itself, only later.
+func (c *connection) deleteGroups(prefix string) {
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
+	defer cancel()
+	listed, _ := c.admin.ListGroups(ctx)
+	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return !strings.HasPrefix(name, prefix) })
+	if len(names) == 0 {
+		return
+	}
+	groups, _ := c.admin.DescribeGroups(ctx, names...)
+	for name, group := range groups {
+		leave := kmsg.NewPtrLeaveGroupRequest() // kadm removes only static members
+		leave.Group = name
+		for _, m := range group.Members {
+			leave.Members = append(leave.Members, kmsg.LeaveGroupRequestMember{MemberID: m.MemberID})
+		}
+		_, _ = leave.RequestWith(ctx, c.client)
+	}
+	_, _ = c.admin.DeleteGroups(ctx, names...)
+}
+
 // deleteTopics deletes temporary topics, also after an interruption. A topic that cannot be deleted does
 // not invalidate the result, so that is only a warning.
 func (c *connection) deleteTopics(names ...string) {

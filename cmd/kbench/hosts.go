@@ -25,9 +25,11 @@ type crew struct {
 	cmd      *cobra.Command
 	o        *commonOptions
 	recorded traffic.Traffic // nil for any other workload
-	cluster  *connection     // to delete the topics of a lost worker
+	cluster  *connection     // to delete the topics and groups of a lost worker
 	workers  hosts
 	brokers  remoteBrokers
+
+	groupPrefix string // of all workers; it has a random part
 }
 
 // ownFlags are the flags that a crew obeys itself, and does not pass on.
@@ -48,7 +50,7 @@ func startCrew(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic, s
 			return nil, fmt.Errorf("--broker-pid: %w", err)
 		}
 	}
-	c := &crew{cmd: cmd, o: o, recorded: recorded}
+	c := &crew{cmd: cmd, o: o, recorded: recorded, groupPrefix: fmt.Sprintf("%s-%016x", o.clientID, newRun())}
 	c.cluster, err = connect(cmd.Context(), o)
 	if err != nil {
 		return nil, err
@@ -62,7 +64,8 @@ func startCrew(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic, s
 		environ[name] = os.Getenv(name)
 	}
 	for i := 0; err == nil && i < len(shares); i++ {
-		err = o.remote.start(&c.workers, o.remote.hosts[i], job{Args: shares[i], Search: search, Environ: environ, Cluster: md.Cluster})
+		j := job{Args: shares[i], Search: search, Environ: environ, Cluster: md.Cluster, GroupPrefix: c.groupPrefix}
+		err = o.remote.start(&c.workers, o.remote.hosts[i], j)
 	}
 	if err != nil {
 		c.close()
@@ -119,12 +122,13 @@ func shareOf(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic, i i
 	return args, nil
 }
 
-// close ends the workers, and deletes the temporary topics that they have left.
+// close ends the workers, and deletes the temporary topics and the groups that they have left.
 func (c *crew) close() {
 	slices.Concat(c.workers, c.brokers.hosts).close()
 	if c.o.temporary {
 		c.cluster.deleteFamily(c.o.topic)
 	}
+	c.cluster.deleteGroups(c.groupPrefix)
 	c.cluster.close()
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/client/command"
+	"kserver/client/connflags"
+	"kserver/security/certificates/certificatestest"
 )
 
 // fakeSSH stands in for ssh. As sshd does, it passes its arguments to a shell, which runs on this machine.
@@ -131,7 +133,8 @@ func TestScenarioReachesNoShell(t *testing.T) {
 // The runs would last an hour if they did not notice.
 func TestKilledWorker(t *testing.T) {
 	t.Parallel()
-	for _, line := range []string{"run FILE", "capacity FILE --step 1h", "produce -r 100 -p 2 --temporary-topic"} {
+	for _, line := range []string{"run FILE", "capacity FILE --step 1h", "produce -r 100 -p 2 --temporary-topic",
+		"e2e -r 100 -p 2 --groups 1 --temporary-topic"} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			address, ssh, done := startForReplay(t), newFakeSSH(t), make(chan struct{})
@@ -151,8 +154,25 @@ func TestKilledWorker(t *testing.T) {
 			}
 			<-done
 			wantNoTopics(t, address)
+			wantNoGroups(t, address)
 			ssh.wantNoProcess("one", "two")
 		})
+	}
+}
+
+func TestHostsKeepOtherGroups(t *testing.T) {
+	t.Parallel()
+	const other = "kbench-of-another-run"
+	address, ssh := startForReplay(t), newFakeSSH(t)
+	admin, offsets := adminOf(t, address), kadm.Offsets{"t": {0: {Topic: "t"}}}
+	_, err := admin.CreateTopic(t.Context(), 1, 1, nil, "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the group has committed", func() bool { return admin.CommitAllOffsets(t.Context(), other, offsets) == nil })
+	measured(t, append(ssh.flags("one"), "e2e", "-b", address, "-r", "100", "--groups", "1", "--warm-up", "0s", "-d", "500ms")...)
+	if groups, err := admin.ListGroups(t.Context()); err != nil || !slices.Equal(groups.Groups(), []string{other}) {
+		t.Errorf("the groups are %q, %v", groups.Groups(), err)
 	}
 }
 
@@ -161,4 +181,25 @@ func TestHostWithoutKbench(t *testing.T) {
 	address, ssh := startForReplay(t), newFakeSSH(t)
 	args := append(ssh.flags("one")[:2], "e2e", "-b", address, "--temporary-topic", "--remote-kbench", filepath.Join(ssh.dir, "no kbench"))
 	wantNoFigure(t, "the worker on one is lost: exit status 127: .*no kbench", args...)
+}
+
+func TestWorkersGetTheConnectionVariables(t *testing.T) {
+	settings, file := certificatestest.Listener(t)
+	address, ssh := startForReplay(t, settings...), newFakeSSH(t)
+	t.Setenv(connflags.EnvUser, "alice")
+	t.Setenv(connflags.EnvPassword, certificatestest.Password)
+	flags := ssh.flags("one")
+	flags[1] = strings.Replace(flags[1], "=", "=env -u "+connflags.EnvUser+" "+connflags.EnvPassword+"=of-that-host ", 1)
+	measured(t, append(flags, "produce", "-b", address, "--sasl", "plain", "--tls-ca", filepath.Join(filepath.Dir(file), "ca.pem"),
+		"-r", "100", "--warm-up", "0s", "-d", "500ms")...)
+}
+
+func TestWorkerOnAnotherClusterIsRefused(t *testing.T) {
+	other, ssh, here := startForReplay(t), newFakeSSH(t), t.TempDir()
+	certificatestest.File(t, here, "client.properties", "bootstrap.servers="+startForReplay(t))
+	certificatestest.File(t, ssh.dir, "client.properties", "bootstrap.servers="+other)
+	t.Chdir(here)
+	wantNoFigure(t, "on one: .*the same address leads to the cluster",
+		append(ssh.flags("one"), "produce", "--command-config", "client.properties", "-r", "100", "--warm-up", "0s", "-d", "500ms")...)
+	wantNoTopics(t, other)
 }

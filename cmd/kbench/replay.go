@@ -190,7 +190,7 @@ func (s *session) prepareReplayGroups(sets []*replayedSet, template *load.Consum
 			}
 			o.Consumers, o.ReadCommitted = min(members, set.AllPartitions()), set.Transactional()
 			o.AtEnd, o.VisitorCounts, o.Incidents = load.AtEndWait, true, s.incidents
-			groups, t.groups = append(groups, &o), append(t.groups, fmt.Sprintf("%s-%x-%d", s.o.clientID, run, len(groups)))
+			groups, t.groups = append(groups, &o), append(t.groups, s.groupName(run, len(groups)))
 		}
 	}
 	join := func(ctx context.Context, i int) (clients, error) {

@@ -84,6 +84,11 @@ func TestRunRecordedTraffic(t *testing.T) {
 	wantShop(t, measured(t, "run", file, "-b", address, "--warm-up", "0s", "-d", "1s"), 1)
 	wantShop(t, measured(t, "run", file, "-b", address, "--warm-up", "0s", "-d", "1s", "--scale", "0.5"), 0.5)
 	wantNoTopics(t, address)
+	wantNoGroups(t, address)
+}
+
+func wantNoGroups(t *testing.T, address string) {
+	t.Helper()
 	if groups, err := adminOf(t, address).ListGroups(t.Context()); err != nil || len(groups) > 0 {
 		t.Errorf("groups %q are left, %v", groups.Groups(), err)
 	}

@@ -77,6 +77,15 @@ func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
 	return s, nil
 }
 
+// groupName returns the name of the ith consumer group of a run.
+func (s *session) groupName(run uint64, i int) string {
+	prefix := s.o.clientID
+	if w := workerOf(s.cmd.Context()); w != nil {
+		prefix = w.job.GroupPrefix
+	}
+	return fmt.Sprintf("%s-%x-%d", prefix, run, i)
+}
+
 // again returns a session for another run on the same target. s itself must not have run.
 func (s *session) again(o *commonOptions) *session {
 	result := *s.result

@@ -43,6 +43,8 @@ type job struct {
 	// Environ has the crew's values of connectionVariables, and Cluster the id of the cluster that the crew has found with them.
 	Environ map[string]string `json:"environ,omitempty"`
 	Cluster string            `json:"cluster,omitempty"`
+	// GroupPrefix begins the names of the worker's consumer groups, so that the crew can delete them if the worker is lost.
+	GroupPrefix string `json:"group_prefix,omitempty"`
 }
 
 var connectionVariables = []string{

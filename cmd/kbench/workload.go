@@ -268,7 +268,7 @@ func (o *workload) prepareConsumers(s *session, template *load.ConsumeOptions, r
 	}
 	first := len(t.groups)
 	for i := range len(t.topics) * o.groups {
-		t.groups = append(t.groups, fmt.Sprintf("%s-%x-%d", o.common.clientID, run, i))
+		t.groups = append(t.groups, s.groupName(run, i))
 	}
 	prepare := func(ctx context.Context, i int) (clients, error) {
 		if o.groups == 0 {
