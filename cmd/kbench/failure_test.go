@@ -200,7 +200,7 @@ func TestJudge(t *testing.T) {
 			}
 		}},
 		"a handful of batches":      {func(m *load.Meter) { m.Done(0, second, second, 2*second, 5000, 1) }, nil, "few samples"},
-		"only the warm-up answered": {func(m *load.Meter) { m.Done(0, 0, 0, 2*second, 1, 1) }, errStalled, ""},
+		"only the warm-up answered": {func(m *load.Meter) { m.Done(0, 0, 0, 2*second, 1, 1) }, errNothingDue, ""},
 		"too slow":                  {func(m *load.Meter) { m.Done(0, second, second, 9*second, 1, 1); m.Unsent(9) }, errBehind, "rate missed"},
 		"silent":                    {func(m *load.Meter) { m.Done(0, second, second, 2*second, 1, 1); m.Unsent(9) }, errStalled, ""},
 	} {
@@ -209,8 +209,10 @@ func TestJudge(t *testing.T) {
 		tt.load(s.produced)
 		s.result.Produce = s.flow(s.produced, 100)
 		err, p := s.complete(nil), s.result.Produce
+		err = cmp.Or(err, failIfNothingDue(s.result))
+		noRate := errors.Is(err, errStalled) || errors.Is(err, errNothingDue)
 		kind, _, _ := strings.Cut(strings.Join(s.result.Warnings, ""), ":")
-		if !errors.Is(err, tt.want) || kind != tt.warning || (p.Latency.P99 > 0) != (err == nil) || (p.RecordsPerSecond > 0) == errors.Is(err, errStalled) {
+		if !errors.Is(err, tt.want) || kind != tt.warning || (p.Latency.P99 > 0) != (err == nil) || (p.RecordsPerSecond > 0) == noRate {
 			t.Errorf("%s: %v, warnings %q, %+v", name, err, s.result.Warnings, p)
 		}
 	}

@@ -198,6 +198,8 @@ func runOnHosts(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic) 
 		err = fmt.Errorf("%s%w", strings.TrimSuffix(sum.Error, errIntegrity.Error()), errIntegrity)
 	case sum.Error != "":
 		err = errors.New(sum.Error)
+	default:
+		err = failIfNothingDue(sum)
 	}
 	return errors.Join(err, o.write(cmd.OutOrStdout(), sum))
 }

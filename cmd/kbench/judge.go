@@ -20,6 +20,8 @@ var (
 	errBehind = errors.New("the load was too high")
 	// errStalled is the error of a run whose cluster is there, but has stopped making progress.
 	errStalled = errors.New("the run stalled")
+	// errNothingDue is the error of a run whose rate is too low for its duration. It says nothing about the cluster.
+	errNothingDue = errors.New("no record was due in the measured time")
 )
 
 const (
@@ -85,7 +87,7 @@ func (s *session) failure() error {
 			return s.overload(c, fmt.Sprintf("%d records were unacknowledged at the end, and %d were never sent", c.Unanswered, c.Unsent))
 		case r.Transactions != nil && r.Transactions.Failed > 0:
 			return fmt.Errorf("%d transactions failed", r.Transactions.Failed)
-		case r.Produce.Latency.Count == 0:
+		case r.Produce.Latency.Count == 0 && r.Produce.TargetRate == 0: // with a rate, see nothingDue
 			return fmt.Errorf("%w: no record of the measured time was acknowledged; give a longer --duration", errStalled)
 		}
 	}
@@ -96,6 +98,22 @@ func (s *session) failure() error {
 		return errors.New("no record was consumed in the measured time")
 	}
 	return nil
+}
+
+// nothingDue reports whether the producers of a run that has not failed had no record to send. r must cover the whole load, because
+// a single worker may have only quiet topics.
+func nothingDue(r *report.Result) bool {
+	return r.Error == "" && !r.Interrupted && r.Produce != nil && r.Produce.Latency.Count == 0
+}
+
+// failIfNothingDue removes the figures of such a run, and returns its error.
+func failIfNothingDue(r *report.Result) error {
+	if !nothingDue(r) {
+		return nil
+	}
+	err := fmt.Errorf("%w; give a longer --duration", errNothingDue)
+	r.WithholdFigures(err)
+	return err
 }
 
 // overload returns errBehind or errStalled for a flow that has records outstanding.

@@ -256,3 +256,29 @@ func TestWrongUsageOfRecordedTraffic(t *testing.T) {
 		}
 	}
 }
+
+// neverDue is a line of producers that send nothing.
+const neverDue = "producers rate=1e-300 size=100\n"
+
+const runLoad = "temporary\nrun load e2e\nshow produce.p99\n"
+
+func TestNothingDue(t *testing.T) {
+	t.Parallel()
+	common := []string{"-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms"}
+	onHosts := slices.Concat(common, newFakeSSH(t).flags("one,two"))
+	search := strings.Fields("--max-rate 200 --p99 1m --precision 100")
+
+	oneQuiet := writeScenario(t, "one", "title t\ntopics hot groups=1\nproducers rate=200 size=100\ntopics quiet\n"+neverDue+runLoad)
+	if r := measured(t, append([]string{"run", oneQuiet}, onHosts...)...); r.Produce.Latency.Count == 0 {
+		t.Errorf("%+v", r.Produce)
+	}
+	if c := measured(t, slices.Concat([]string{"capacity", oneQuiet}, onHosts, search)...).Capacity; c.Times == 0 {
+		t.Error(c.Sentence())
+	}
+
+	allQuiet := writeScenario(t, "all", "title t\ntopics t count=2\n"+neverDue+runLoad)
+	for _, where := range [][]string{common, onHosts} {
+		wantNoFigure(t, "^no record was due", append([]string{"run", allQuiet}, where...)...)
+		wantNoFigure(t, "^no record was due", slices.Concat([]string{"capacity", allQuiet}, where, search)...)
+	}
+}

@@ -228,15 +228,13 @@ func (s *session) finish(err error) error {
 	if nothing(s.result.Produce) && nothing(s.result.Consume) && err != nil {
 		return err
 	}
-	return errors.Join(s.complete(err), s.publish())
-}
-
-func (s *session) publish() error {
+	err = s.complete(err)
 	if w := workerOf(s.cmd.Context()); w != nil {
 		w.result = s.result
-		return nil
+		return err
 	}
-	return s.o.write(s.cmd.OutOrStdout(), s.result)
+	err = cmp.Or(err, failIfNothingDue(s.result))
+	return errors.Join(err, s.o.write(s.cmd.OutOrStdout(), s.result))
 }
 
 // complete derives the remaining figures, and returns the run's error.

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -67,6 +66,9 @@ func (r *steps) try(step *report.Step) error {
 		return fmt.Errorf("the search has no result yet: %w", interruption)
 	} else if err != nil {
 		return err
+	}
+	if nothingDue(result) {
+		return fmt.Errorf("%w of a step, %v: raise --step and --duration", errNothingDue, r.durationOf(step))
 	}
 	r.results[step] = result
 	step.P50, step.P99, step.Throttled = result.Produce.Latency.P50, result.Produce.Latency.P99, result.Throttled != nil
@@ -138,10 +140,6 @@ func (r *localSteps) run(step *report.Step) (*report.Result, error) {
 	}
 	seconds := o.common.duration.Seconds()
 	produced := s.produced.Counts()
-	anyDue := slices.ContainsFunc(result.Replay, func(l report.Replayed) bool { return l.Generated > 0 })
-	if o.replay.traffic != nil && err == nil && !anyDue {
-		return nil, fmt.Errorf("no batch of the file was due in a step of %v: raise --step and --duration", o.common.duration)
-	}
 	step.Achieved = float64(result.Produce.Records) / seconds
 	step.Behind = err != nil || !held(result.Produce.Records, result.Produce.Latency)
 	producersHeld := produced.Failed+produced.Unsent == 0 && held(produced.Records, s.produced.Latency.Total())

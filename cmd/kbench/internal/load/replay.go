@@ -59,10 +59,15 @@ func NewReplay(o *ProduceOptions, set *traffic.Topics, p *traffic.Producers, top
 	return r, err
 }
 
-// Run is ProduceReal for the options that NewReplay has completed.
+// Run is ProduceReal for the options that NewReplay has completed. It lasts for the whole window even if the last batch is due
+// much earlier, because the costs are measured until it returns.
 func (r *Replay) Run(ctx context.Context, o *ProduceOptions, m *Meter) error {
 	r.window = m.Window
-	return ProduceReal(ctx, o, m)
+	err := ProduceReal(ctx, o, m)
+	if err == nil {
+		_ = pace.SleepUntil(ctx, m.Window.End) // the caller notices an interruption
+	}
+	return err
 }
 
 // OnProduceBatchWritten implements kgo.HookProduceBatchWritten.
