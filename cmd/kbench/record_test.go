@@ -193,7 +193,7 @@ func TestRecordFollowsNewPartitions(t *testing.T) {
 	producer := f.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	file := f.recorded(t, func(round int) {
 		if round == 0 {
-			_, createErr := admin.CreateTopic(ctx, 1, 1, map[string]*string{"max.message.bytes": new("5000")}, "new")
+			_, createErr := admin.CreateTopic(ctx, 1, 1, map[string]*string{"retention.ms": new("5000000")}, "new")
 			added, err := admin.CreatePartitions(ctx, 2, "old")
 			if err = errors.Join(createErr, err, added.Error()); err != nil {
 				t.Error(err)
@@ -204,7 +204,7 @@ func TestRecordFollowsNewPartitions(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	wantFile(t, file, "old partitions=3", "size=111", "max.message.bytes=5000", "size=222", "3 partition(s) that appeared")
+	wantFile(t, file, "old partitions=3", "size=111", "retention.ms=5000000", "size=222", "3 partition(s) that appeared")
 }
 
 // Both topics get a batch with three keys in every partition. Only the times show which batches were sent together.

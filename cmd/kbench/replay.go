@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/dustin/go-humanize"
@@ -79,6 +80,7 @@ func (o *workload) validateTraffic(c *check) {
 	c.rule(r.producers > 0, "--scale-producers must be positive")
 	for i, t := range r.traffic {
 		set := topicSet{scenario.TopicNames(fmt.Sprint(o.common.topic, "-", i), t.Count), t.Partitions, cmp.Or(t.Replicas, -1), t.Config, true}
+		set.config["max.message.bytes"] = strconv.Itoa(t.MaxMessageBytes())
 		maps.Copy(set.config, o.common.topicConfig)
 		if f.Changed("replication-factor") {
 			set.replicas, set.atMost = o.common.replication, false

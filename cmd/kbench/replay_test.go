@@ -94,17 +94,20 @@ func wantNoGroups(t *testing.T, address string) {
 	}
 }
 
-// The batches of the file exceed the limit of their topic, so the producers must split them.
-func TestReplayObeysMaxMessageBytes(t *testing.T) {
+// Neither the limit in the file nor the broker's default may fail a batch.
+func TestReplayTopicsAcceptItsBatches(t *testing.T) {
 	t.Parallel()
-	address := startForReplay(t)
-	for _, limit := range []string{"20000", "1500"} {
-		lines := "topics t max.message.bytes=" + limit + "\nproducers rate=900 size=100 batch=300"
-		small := strings.Replace(shop, "topics    idle count=2", lines, 1)
-		r := measured(t, "run", writeScenario(t, "shop", small), "-b", address, "--warm-up", "0s", "-d", "500ms")
-		if line := r.Replay[len(r.Replay)-1]; line.Name != "t" || line.Generated == 0 {
-			t.Errorf("%s bytes: %+v", limit, line)
-		}
+	file := writeScenario(t, "limits", `title t
+topics tiny max.message.bytes=700
+producers rate=2000 size=100 batch=20
+topics compressed max.message.bytes=20000
+producers rate=1000 size=1000 batch=100 codec=zstd ratio=17.8
+topics large
+producers rate=100 size=100000 batch=20
+`+runLoad)
+	r := measured(t, "run", file, "-b", startForReplay(t, "message.max.bytes", "1000"), "--warm-up", "0s", "-d", "500ms")
+	if len(r.Replay) != 3 || r.Produce.Failed > 0 {
+		t.Errorf("%+v, %+v", r.Replay, r.Produce)
 	}
 }
 

@@ -6,8 +6,8 @@ package traffic
 
 import (
 	"maps"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -52,23 +52,26 @@ type Producers struct {
 // AllPartitions counts the partitions of all topics of the set.
 func (t *Topics) AllPartitions() int { return t.Count * t.Partitions }
 
-// MaxMessageKey is the setting that limits a batch.
-const MaxMessageKey = "max.message.bytes"
-
-// MaxMessageBytes returns that limit, or Kafka's default.
+// MaxMessageBytes returns a value of max.message.bytes with which the topics accept every batch of their producers.
 func (t *Topics) MaxMessageBytes() int {
-	if n, err := strconv.Atoi(t.Config[MaxMessageKey]); err == nil {
-		return n
+	limit := 1048588 // Kafka's default
+	for _, p := range t.Producers {
+		limit = max(limit, p.BatchBytes()+p.BatchBytes()/32) // a batch can grow when the broker compresses it
 	}
-	return 1048588
+	return limit
 }
 
 // Compacted reports whether the topics are compacted, and so refuse records without a key.
 func (t *Topics) Compacted() bool { return strings.Contains(t.Config["cleanup.policy"], "compact") }
 
-// LargestRecord returns the bytes of the largest value, with its key and headers.
-func (p *Producers) LargestRecord() int {
-	return int(p.Size.Max()) + p.KeySize + int(p.Headers+1)*(p.HeaderSize+8)
+// BatchBytes returns the producers' limit of a batch before compression. Their largest batch fits, unless no request could hold it.
+// A client joins the batches that wait for a slow cluster up to this limit.
+func (p *Producers) BatchBytes() int {
+	const usual, most = 1_000_000, 96 << 20 // Kafka accepts requests of 100 MiB
+	const batchOverhead, recordOverhead, headerOverhead = 1024, 16, 8
+	besideValue := float64(recordOverhead+p.KeySize) + math.Ceil(p.Headers)*float64(headerOverhead+p.HeaderSize)
+	largest := batchOverhead + p.Size.Max() + (p.Batch.Max()-1)*p.Size.Mean() + p.Batch.Max()*besideValue
+	return int(min(max(usual, largest), most))
 }
 
 // Transactional reports whether any producer of the topics uses transactions.

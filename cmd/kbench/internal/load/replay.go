@@ -40,7 +40,7 @@ type Replay struct {
 
 // NewReplay completes o, which has the settings of the connection, for producers of a set with these topics.
 func NewReplay(o *ProduceOptions, set *traffic.Topics, p *traffic.Producers, topics []string) (r *Replay, err error) {
-	const defaultMaxBatch, maxBufferedRecords, maxBufferedBytes = 1 << 20, 4 << 20, 1 << 30
+	const maxBufferedRecords, maxBufferedBytes = 4 << 20, 1 << 30
 	r = &Replay{set: set, producers: p, topics: topics}
 	o.Codec, err = wire.ParseCodec(p.Codec)
 	if err != nil {
@@ -49,7 +49,7 @@ func NewReplay(o *ProduceOptions, set *traffic.Topics, p *traffic.Producers, top
 	o.Replay, o.Topic, o.Producers, o.Rate, o.RecordSize = r, topics[0], p.Count, p.Rate, int(p.Size.Mean())
 	o.Acks = map[string]int16{"all": -1, "1": 1, "0": 0}[p.Acks]
 	o.Idempotent, o.Linger = p.Idempotent || p.Transaction > 0, replayLinger
-	o.BatchBytes = max(min(defaultMaxBatch, set.MaxMessageBytes()), p.LargestRecord()+recordOverheadBytes)
+	o.BatchBytes = p.BatchBytes()
 	affordable := min(maxBufferedRecords, maxBufferedBytes/(o.RecordSize+1)) / p.Count
 	o.Buffered = max(o.Buffered, min(2*int(p.Batch.Max()*p.Request), affordable))
 	if p.Transaction > 0 {

@@ -33,6 +33,12 @@ func TestReplayBoundsItsBuffers(t *testing.T) {
 	}
 }
 
+func TestReplaySplitsNoBatch(t *testing.T) {
+	if o := replaying(t, "rate=1", "size=1000", "batch=5000", "codec=zstd", "ratio=20").o; o.BatchBytes < 5000*1010 {
+		t.Errorf("a batch may have %d bytes", o.BatchBytes)
+	}
+}
+
 // unusedClock fails the test when a producer waits for a request.
 type unusedClock struct{ t *testing.T }
 

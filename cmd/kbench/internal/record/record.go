@@ -204,9 +204,9 @@ func (r *recorder) readEnds(ctx context.Context) error {
 	return nil
 }
 
-// costly holds the settings that cost a broker time or that a replay needs, with Kafka's defaults.
+// costly holds the settings that cost a broker time, with Kafka's defaults.
 var costly = map[string]string{
-	"cleanup.policy": "delete", "compression.type": "producer", "message.timestamp.type": "CreateTime", "max.message.bytes": "1048588",
+	"cleanup.policy": "delete", "compression.type": "producer", "message.timestamp.type": "CreateTime",
 	"segment.bytes": "1073741824", "segment.ms": "604800000", "retention.ms": "604800000", "retention.bytes": "-1",
 	"min.cleanable.dirty.ratio": "0.5", "min.compaction.lag.ms": "0", "max.compaction.lag.ms": never, "flush.messages": never,
 	"flush.ms": never, tiered: "false",

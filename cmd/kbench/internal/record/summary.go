@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -142,26 +141,12 @@ func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
 		out.Skew = skew
 	}
 	out.Producers = r.producersOf(set)
-	makeAcceptable(out, set)
-	return out
-}
-
-// makeAcceptable lets the topics of a set accept what their producers send, although those are merged or assumed.
-func makeAcceptable(out *traffic.Topics, set []*topic) {
-	const batchOverhead = 1 << 10 // a replay's batches may exceed its largest record by this much
-	limit := 0
-	for _, t := range set {
-		limit = max(limit, (&traffic.Topics{Config: t.config}).MaxMessageBytes())
-	}
 	for _, p := range out.Producers {
-		limit = max(limit, p.LargestRecord()+batchOverhead)
-		if out.Compacted() && p.Keys == 0 {
+		if out.Compacted() && p.Keys == 0 { // such a topic refuses records without a key
 			p.Keys = assumedKeys
 		}
 	}
-	if limit != out.MaxMessageBytes() {
-		out.Config[traffic.MaxMessageKey] = strconv.Itoa(limit)
-	}
+	return out
 }
 
 // groupsOf returns the members of the groups that read a set. Those of several topics become as many groups as read the mean record.

@@ -50,23 +50,3 @@ func TestTopicsWithoutASample(t *testing.T) {
 		}
 	}
 }
-
-func TestSetsAcceptTheirRecords(t *testing.T) {
-	limited := func(limit string, valueBytes int) *topic {
-		return withSample(t, grownBy(1, map[string]string{traffic.MaxMessageKey: limit}), valueBytes)
-	}
-	for name, tt := range map[string]struct {
-		set      []*topic
-		from, to int
-	}{
-		"the topic's own limit":         {[]*topic{limited("5000", 100)}, 5000, 5000},
-		"the largest limit of a set":    {[]*topic{limited("5000", 100), limited("9000000", 100)}, 9_000_000, 9_000_000},
-		"a record that fits compressed": {[]*topic{limited("5000", 8000)}, 9000, 10_000},
-		"a record near the limit":       {[]*topic{limited("5000", 4900)}, 5900, 6900},
-	} {
-		r := &recorder{elapsed: time.Second}
-		if limit := r.describe("t", tt.set).MaxMessageBytes(); limit < tt.from || limit > tt.to {
-			t.Errorf("%s: %d bytes, want %d to %d", name, limit, tt.from, tt.to)
-		}
-	}
-}
