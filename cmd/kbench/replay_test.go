@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"os"
@@ -9,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"kserver/cmd/kbench/internal/report"
 )
@@ -80,8 +84,30 @@ func TestRunRecordedTraffic(t *testing.T) {
 	wantShop(t, measured(t, "run", file, "-b", address, "--warm-up", "0s", "-d", "1s"), 1)
 	wantShop(t, measured(t, "run", file, "-b", address, "--warm-up", "0s", "-d", "1s", "--scale", "0.5"), 0.5)
 	wantNoTopics(t, address)
+	wantNoGroups(t, address)
+}
+
+func wantNoGroups(t *testing.T, address string) {
+	t.Helper()
 	if groups, err := adminOf(t, address).ListGroups(t.Context()); err != nil || len(groups) > 0 {
 		t.Errorf("groups %q are left, %v", groups.Groups(), err)
+	}
+}
+
+// Neither the limit in the file nor the broker's default may fail a batch.
+func TestReplayTopicsAcceptItsBatches(t *testing.T) {
+	t.Parallel()
+	file := writeScenario(t, "limits", `title t
+topics tiny max.message.bytes=700
+producers rate=2000 size=100 batch=20
+topics compressed max.message.bytes=20000
+producers rate=1000 size=1000 batch=100 codec=zstd ratio=17.8
+topics large
+producers rate=100 size=100000 batch=20
+`+runLoad)
+	r := measured(t, "run", file, "-b", startForReplay(t, "message.max.bytes", "1000"), "--warm-up", "0s", "-d", "500ms")
+	if len(r.Replay) != 3 || r.Produce.Failed > 0 {
+		t.Errorf("%+v, %+v", r.Replay, r.Produce)
 	}
 }
 
@@ -120,6 +146,42 @@ func TestCapacityOfRecordedTraffic(t *testing.T) {
 	args := []string{"capacity", writeScenario(t, "shop", shop), "-b", address, "--report", page}
 	wantSearchOfShop(t, measured(t, append(args, searchOfShop...)...), page)
 	wantNoTopics(t, address)
+}
+
+// limitedProducers is a stepRunner for shop, in which each producer sends at most 60 records a second.
+type limitedProducers struct{}
+
+func (limitedProducers) describe() searchLoad {
+	return searchLoad{Result: new(report.Result), Start: shopRate, RecordSize: 100, Cores: 1, Producers: 4, MaxProducers: 8}
+}
+
+func (limitedProducers) run(step *report.Step) (*report.Result, error) {
+	step.Achieved = min(step.Rate, 60*float64(step.Producers))
+	step.Behind = step.Achieved < step.Rate
+	return &report.Result{Produce: new(report.Flow)}, nil
+}
+
+func (limitedProducers) close() {}
+
+func TestConfirmationHasTheAddedProducers(t *testing.T) {
+	t.Parallel()
+	o, cmd := new(capacityOptions), new(cobra.Command)
+	o.register(cmd.Flags())
+	cmd.SetContext(t.Context())
+	cmd.SetErr(io.Discard)
+	err := cmd.ParseFlags([]string{"-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms"})
+	err = cmp.Or(err, o.useScenario(writeScenario(t, "shop", shop)))
+	if _, invalid := o.validate(new(check)); err != nil || invalid != nil {
+		t.Fatal(err, invalid)
+	}
+	search, err := o.find(cmd, limitedProducers{}, givenFlags(cmd.Flags()))
+	if err != nil || search.Capacity.Producers != 8 {
+		t.Fatalf("%+v, %v", search, err)
+	}
+	out, err := asProcess(t, search.Capacity.Confirm).Output()
+	if err != nil || !strings.Contains(string(out), "8 producer(s)") {
+		t.Errorf("%s: %v\n%s", search.Capacity.Confirm, err, out)
+	}
 }
 
 func TestCompareRecordedTraffic(t *testing.T) {
@@ -165,6 +227,8 @@ func TestWrongUsageOfRecordedTraffic(t *testing.T) {
 		"run FILE --scale 0":                     "--scale must be positive",
 		"run FILE --scale NaN":                   "--scale must be positive",
 		"run FILE --scale Inf":                   "--scale must be positive",
+		"run FILE --scale-producers NaN":         "--scale-producers must be positive",
+		"capacity FILE --scale-producers 2":      "--scale-producers does not apply",
 		"run FILE --codec zstd":                  "edit its file",
 		"capacity FILE --driver raw":             "needs --driver real",
 		"e2e --scale 2":                          "needs a scenario with recorded traffic",
@@ -193,5 +257,31 @@ func TestWrongUsageOfRecordedTraffic(t *testing.T) {
 		if _, err := execute(t, args...); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: exit code %d, %v; want %q", line, exitCode(err), err, want)
 		}
+	}
+}
+
+// neverDue is a line of producers that send nothing.
+const neverDue = "producers rate=1e-300 size=100\n"
+
+const runLoad = "temporary\nrun load e2e\nshow produce.p99\n"
+
+func TestNothingDue(t *testing.T) {
+	t.Parallel()
+	common := []string{"-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms"}
+	onHosts := slices.Concat(common, newFakeSSH(t).flags("one,two"))
+	search := strings.Fields("--max-rate 200 --p99 1m --precision 100")
+
+	oneQuiet := writeScenario(t, "one", "title t\ntopics hot groups=1\nproducers rate=200 size=100\ntopics quiet\n"+neverDue+runLoad)
+	if r := measured(t, append([]string{"run", oneQuiet}, onHosts...)...); r.Produce.Latency.Count == 0 {
+		t.Errorf("%+v", r.Produce)
+	}
+	if c := measured(t, slices.Concat([]string{"capacity", oneQuiet}, onHosts, search)...).Capacity; c.Times == 0 {
+		t.Error(c.Sentence())
+	}
+
+	allQuiet := writeScenario(t, "all", "title t\ntopics t count=2\n"+neverDue+runLoad)
+	for _, where := range [][]string{common, onHosts} {
+		wantNoFigure(t, "^no record was due", append([]string{"run", allQuiet}, where...)...)
+		wantNoFigure(t, "^no record was due", slices.Concat([]string{"capacity", allQuiet}, where, search)...)
 	}
 }

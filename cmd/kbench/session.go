@@ -62,7 +62,8 @@ func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.remoteBrokers, err = o.remote.watchBrokers(cmd.Context()); err != nil {
+	t.remoteBrokers, err = o.remote.watchBrokers(cmd.Context())
+	if err != nil {
 		t.close()
 		return nil, err
 	}
@@ -74,6 +75,15 @@ func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
 		s.result.Warn("setting not applied: the topic exists with %d replica(s), and --replication-factor is for a new one", have)
 	}
 	return s, nil
+}
+
+// groupName returns the name of the ith consumer group of a run.
+func (s *session) groupName(run uint64, i int) string {
+	prefix := s.o.clientID
+	if w := workerOf(s.cmd.Context()); w != nil {
+		prefix = w.job.GroupPrefix
+	}
+	return fmt.Sprintf("%s-%x-%d", prefix, run, i)
 }
 
 // again returns a session for another run on the same target. s itself must not have run.
@@ -218,15 +228,13 @@ func (s *session) finish(err error) error {
 	if nothing(s.result.Produce) && nothing(s.result.Consume) && err != nil {
 		return err
 	}
-	return errors.Join(s.complete(err), s.publish())
-}
-
-func (s *session) publish() error {
+	err = s.complete(err)
 	if w := workerOf(s.cmd.Context()); w != nil {
 		w.result = s.result
-		return nil
+		return err
 	}
-	return s.o.write(s.cmd.OutOrStdout(), s.result)
+	err = cmp.Or(err, failIfNothingDue(s.result))
+	return errors.Join(err, s.o.write(s.cmd.OutOrStdout(), s.result))
 }
 
 // complete derives the remaining figures, and returns the run's error.

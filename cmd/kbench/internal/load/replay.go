@@ -40,15 +40,16 @@ type Replay struct {
 
 // NewReplay completes o, which has the settings of the connection, for producers of a set with these topics.
 func NewReplay(o *ProduceOptions, set *traffic.Topics, p *traffic.Producers, topics []string) (r *Replay, err error) {
-	const defaultMaxBatch, maxBufferedRecords, maxBufferedBytes = 1 << 20, 4 << 20, 1 << 30
+	const maxBufferedRecords, maxBufferedBytes = 4 << 20, 1 << 30
 	r = &Replay{set: set, producers: p, topics: topics}
-	if o.Codec, err = wire.ParseCodec(p.Codec); err != nil {
+	o.Codec, err = wire.ParseCodec(p.Codec)
+	if err != nil {
 		return nil, err
 	}
 	o.Replay, o.Topic, o.Producers, o.Rate, o.RecordSize = r, topics[0], p.Count, p.Rate, int(p.Size.Mean())
 	o.Acks = map[string]int16{"all": -1, "1": 1, "0": 0}[p.Acks]
 	o.Idempotent, o.Linger = p.Idempotent || p.Transaction > 0, replayLinger
-	o.BatchBytes = max(min(defaultMaxBatch, set.MaxMessageBytes()), p.LargestRecord()+recordOverheadBytes)
+	o.BatchBytes = p.BatchBytes()
 	affordable := min(maxBufferedRecords, maxBufferedBytes/(o.RecordSize+1)) / p.Count
 	o.Buffered = max(o.Buffered, min(2*int(p.Batch.Max()*p.Request), affordable))
 	if p.Transaction > 0 {
@@ -58,10 +59,15 @@ func NewReplay(o *ProduceOptions, set *traffic.Topics, p *traffic.Producers, top
 	return r, err
 }
 
-// Run is ProduceReal for the options that NewReplay has completed.
+// Run is ProduceReal for the options that NewReplay has completed. It lasts for the whole window even if the last batch is due
+// much earlier, because the costs are measured until it returns.
 func (r *Replay) Run(ctx context.Context, o *ProduceOptions, m *Meter) error {
 	r.window = m.Window
-	return ProduceReal(ctx, o, m)
+	err := ProduceReal(ctx, o, m)
+	if err == nil {
+		_ = pace.SleepUntil(ctx, m.Window.End) // the caller notices an interruption
+	}
+	return err
 }
 
 // OnProduceBatchWritten implements kgo.HookProduceBatchWritten.
@@ -90,7 +96,7 @@ func (p *kgoProducer) replay(ctx, drain context.Context, clock pace.Clock) error
 	// A request is due with its first record. The producers begin at random times, so that they do not send in step.
 	schedule := pace.Split(p.m.Window.Start, p.o.Rate/float64(p.o.Producers), 0, 1)
 	delay := rand.Float64() * schedule.Interval * g.Batch.Mean() * g.Request
-	if delay >= float64(end-schedule.Start) {
+	if p.o.Rate == 0 || delay >= float64(end-schedule.Start) { // a tiny rate can be scaled to 0, which a schedule takes for no limit
 		return nil
 	}
 	schedule.Start += int64(delay)
