@@ -143,8 +143,12 @@ func (o *capacityOptions) find(cmd *cobra.Command, runner stepRunner, given map[
 		result.WithholdFigures(err)
 		result.Overloaded = true
 	case o.replay.traffic != nil:
-		found.Times = best.Rate / o.replay.traffic.Totals().Rate
-		found.Confirm = o.trafficConfirmation(given, found.Times, float64(best.Producers)/float64(l.Producers))
+		recorded := o.replay.traffic.Totals().Rate
+		if share := result.DuePercent() / 100; share < heldShare {
+			found.Asked, found.RecordsPerSecond, found.BytesPerSecond = best.Rate, share*best.Rate, share*best.BytesPerSecond
+		}
+		found.Times = found.RecordsPerSecond / recorded
+		found.Confirm = o.trafficConfirmation(given, best.Rate/recorded, float64(best.Producers)/float64(l.Producers))
 	default:
 		found.Confirm = o.confirmation(given, best, result.Endpoint.Partitions)
 	}

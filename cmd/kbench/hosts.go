@@ -160,6 +160,7 @@ func (c *crew) measure() ([]message, *report.Result, error) {
 	if err == nil && (sum.Error == "" || sum.Overloaded) {
 		sum.Broker = spent.Broker
 		sum.DivideCosts()
+		sum.WarnOfOtherTraffic()
 	}
 	return answers, sum, err
 }

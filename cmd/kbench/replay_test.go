@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/report"
 )
 
@@ -133,10 +134,11 @@ func wantSearchOfShop(t *testing.T, r *report.Result, page string) {
 	if c.Steps[0].Rate != shopRate/2 || c.Times == 0 || c.Times != c.RecordsPerSecond/shopRate {
 		t.Errorf("%+v, first step %+v", c, c.Steps[0])
 	}
-	if want := fmt.Sprintf("--scale %.3g", c.Times); !strings.HasPrefix(c.Confirm, "kbench run ") || !strings.Contains(c.Confirm, want) {
+	scale := cmp.Or(c.Asked, c.RecordsPerSecond) / shopRate
+	if want := fmt.Sprintf("--scale %.3g", scale); !strings.HasPrefix(c.Confirm, "kbench run ") || !strings.Contains(c.Confirm, want) {
 		t.Errorf("%q lacks %q", c.Confirm, want)
 	}
-	wantShop(t, r, c.Times)
+	wantShop(t, r, scale)
 	wantFile(t, page, "times the recorded traffic", `alt="Latency against rate"`, `alt="Latency by percentile"`, `alt="Throughput"`)
 }
 
@@ -158,23 +160,60 @@ func (limitedProducers) describe() searchLoad {
 func (limitedProducers) run(step *report.Step) (*report.Result, error) {
 	step.Achieved = min(step.Rate, 60*float64(step.Producers))
 	step.Behind = step.Achieved < step.Rate
-	return &report.Result{Produce: new(report.Flow)}, nil
+	return &report.Result{Produce: acknowledged(), MeasuredSeconds: 1}, nil
 }
+
+func acknowledged() *report.Flow { return &report.Flow{Latency: latency.Summary{Count: 1}} }
 
 func (limitedProducers) close() {}
 
-func TestConfirmationHasTheAddedProducers(t *testing.T) {
-	t.Parallel()
+// searchWith runs a search of shop with a stepRunner of the test.
+func searchWith(t *testing.T, runner stepRunner, flags ...string) (*report.Result, error) {
+	t.Helper()
 	o, cmd := new(capacityOptions), new(cobra.Command)
 	o.register(cmd.Flags())
 	cmd.SetContext(t.Context())
 	cmd.SetErr(io.Discard)
-	err := cmd.ParseFlags([]string{"-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms"})
+	err := cmd.ParseFlags(append(flags, "-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms"))
 	err = cmp.Or(err, o.useScenario(writeScenario(t, "shop", shop)))
 	if _, invalid := o.validate(new(check)); err != nil || invalid != nil {
 		t.Fatal(err, invalid)
 	}
-	search, err := o.find(cmd, limitedProducers{}, givenFlags(cmd.Flags()))
+	return o.find(cmd, runner, givenFlags(cmd.Flags()))
+}
+
+// rareBatches is a stepRunner that sustains any rate, but in whose steps only a share of the file's records is due.
+type rareBatches struct {
+	limitedProducers
+	share float64
+}
+
+func (r rareBatches) run(step *report.Step) (*report.Result, error) {
+	n := int64(r.share * step.Rate)
+	line := report.Replayed{File: report.Shape{Rate: step.Rate, Size: 100}, Generated: n, ValueBytes: 100 * n}
+	return &report.Result{Produce: acknowledged(), MeasuredSeconds: 1, Replay: []report.Replayed{line}}, nil
+}
+
+func TestCapacityClaimsOnlyWhatWasSent(t *testing.T) {
+	t.Parallel()
+	for share, want := range map[float64]string{
+		0.25: "25 % of the file's traffic was due", 0.9: "sustained 1.8 times", 0.99: "sustained 2.0 times", 1.1: "sustained 2.0 times",
+		3: "300 % of the file's traffic was due",
+	} {
+		r, err := searchWith(t, rareBatches{share: share}, "--max-rate", "400")
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = r.Capacity.Sentence()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%v of the records: %s", share, got)
+		}
+	}
+}
+
+func TestConfirmationHasTheAddedProducers(t *testing.T) {
+	t.Parallel()
+	search, err := searchWith(t, limitedProducers{})
 	if err != nil || search.Capacity.Producers != 8 {
 		t.Fatalf("%+v, %v", search, err)
 	}

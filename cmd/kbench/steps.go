@@ -67,8 +67,8 @@ func (r *steps) try(step *report.Step) error {
 	} else if err != nil {
 		return err
 	}
-	if nothingDue(result) {
-		return fmt.Errorf("%w of a step, %v: raise --step and --duration", errNothingDue, r.durationOf(step))
+	if err := r.checkLength(step, result); err != nil {
+		return err
 	}
 	r.results[step] = result
 	step.P50, step.P99, step.Throttled = result.Produce.Latency.P50, result.Produce.Latency.P99, result.Throttled != nil
@@ -80,6 +80,24 @@ func (r *steps) try(step *report.Step) error {
 		r.restUntil = pace.Now() + int64(r.burst())
 	}
 	fmt.Fprintln(r.cmd.ErrOrStderr(), step.Progress())
+	return nil
+}
+
+// checkLength fails if a step was too short to test its rate, because batches are rare. Short steps decide nothing, so they only
+// need some record.
+func (r *steps) checkLength(step *report.Step, result *report.Result) error {
+	if nothingDue(result) {
+		return fmt.Errorf("%w of a step, %v: raise --step and --duration", errNothingDue, r.durationOf(step))
+	}
+	if !step.Long || len(result.Replay) == 0 {
+		return nil
+	}
+	percent := result.DuePercent()
+	gaveUp := step.Behind && percent < 100 // an overloaded producer generates no more records
+	if report.Far(percent) && !gaveUp {
+		return fmt.Errorf("%.0f %% of the file's traffic was due in a step of %v, because its batches are rare: raise --duration",
+			percent, r.durationOf(step))
+	}
 	return nil
 }
 

@@ -671,6 +671,7 @@ func TestPlotShowsAnOverloadedStepWithoutLatency(t *testing.T) {
 func TestLimitedRunsGetNoVerdict(t *testing.T) {
 	for warning, why := range map[string]string{
 		"rate missed: the cluster acknowledged 80 %":             "rate missed",
+		"unlike the file: the sum has rate 28 %":                 "unlike the file",
 		"limited by kbench itself: it used 2.0 of its 2 cores":   "limited by kbench",
 		"limited by a shared CPU quota: a CPU quota of 1 cores":  "limited by a shared CPU quota",
 		"limited by --max-rate, so the cluster may sustain more": "limited by --max-rate",

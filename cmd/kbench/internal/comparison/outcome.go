@@ -76,7 +76,9 @@ func (c Check) kind() string {
 }
 
 // unsound lists the beginnings of the warnings whose runs did not measure what the scenario asks for.
-var unsound = []string{"rate missed", report.LimitedByKbench, report.SharedQuota, "limited by --max-rate", notSettled, noOverlap}
+var unsound = []string{
+	"rate missed", report.LimitedByKbench, report.SharedQuota, "limited by --max-rate", notSettled, noOverlap, report.UnlikeTheFile,
+}
 
 // unsoundFor returns those that apply to a figure. kbench's lateness falsifies only latencies.
 func unsoundFor(figure string) []string {

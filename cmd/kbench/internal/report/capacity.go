@@ -35,6 +35,9 @@ type Capacity struct {
 	Reason           string        `json:"reason"`            // the limit and its evidence, in words
 	Confirm          string        `json:"confirm,omitempty"` // the command line that runs the result's rate again
 	Steps            []*Step       `json:"steps"`             // in the order in which they ran
+
+	// Asked is the rate of the result's step, if less of the recorded traffic was due in it. The rates above are then what was sent.
+	Asked float64 `json:"asked_records_per_second,omitzero"`
 }
 
 // Step is one run of a search at a fixed rate.
@@ -132,7 +135,7 @@ func (t *rows) capacity(c *Capacity) {
 	t.add("\nrate\tp99, on a logarithmic scale; | is %v", c.P99Bound)
 	for _, s := range c.ByRate() {
 		outcome := s.Outcome()
-		if s.Long && s.Sustained && s.Rate == c.RecordsPerSecond {
+		if s.Long && s.Sustained && s.Rate == cmp.Or(c.Asked, c.RecordsPerSecond) {
 			outcome += "  <- the result"
 		}
 		t.add("%9s\t%s %8s  %3.0f s  %s", Rate(s.BytesPerSecond), c.bar(s.P99), Latency(s.P99), s.Seconds, outcome)

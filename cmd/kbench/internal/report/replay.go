@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 )
 
 // Replayed holds what one line of producers of recorded traffic was to send, and what it has sent in the measured window.
@@ -31,8 +32,9 @@ type Shape struct {
 const (
 	// nearPercent is how far generated traffic may be from its file without a warning, and enoughBatches from when that is no chance.
 	nearPercent, enoughBatches = 15, 200
-	// UnlikeTheFile is the kind of that warning.
-	UnlikeTheFile = "unlike the file"
+	// UnlikeTheFile is the kind of that warning. largerBatches takes its place if the client has only joined batches. That is an effect
+	// of a slow cluster, which an application would see too.
+	UnlikeTheFile, largerBatches = "unlike the file", "larger batches"
 )
 
 // percentOf returns a shape in percent of another.
@@ -97,23 +99,55 @@ func addReplayed(sum, other []Replayed) []Replayed {
 	return sum
 }
 
-// far reports whether a shape in percent needs a warning.
-func (s Shape) far() bool {
-	return max(math.Abs(s.Rate-100), math.Abs(s.Size-100), math.Abs(s.Batch-100), math.Abs(s.Ratio-100)) > nearPercent
+// DuePercent returns how much of the file's traffic was due in the measured time: of its records or of its bytes, whichever is less.
+func (r *Result) DuePercent() float64 {
+	var due Replayed
+	var bytes float64 // per second, by the file
+	for _, l := range r.Replay {
+		due.add(l)
+		bytes += l.File.Rate * l.File.Size
+	}
+	got := Shape{Rate: float64(due.Generated) / r.MeasuredSeconds, Size: float64(due.ValueBytes) / r.MeasuredSeconds}
+	percent := got.percentOf(Shape{Rate: due.File.Rate, Size: bytes})
+	if bytes == 0 { // only tombstones
+		return percent.Rate
+	}
+	return min(percent.Rate, percent.Size)
 }
 
-// WarnOfOtherTraffic names the first line that is far from the file, or else the sum if that is.
+// Far reports whether a figure of generated traffic, in percent of the file's, is too far from it.
+func Far(percent float64) bool { return math.Abs(percent-100) > nearPercent }
+
+// WarnOfOtherTraffic names the first line that is far from the file, or else the sum if that is. It replaces the warnings of
+// workers, whose shares may be far although their sum is not.
 func (r *Result) WarnOfOtherTraffic() {
-	for i, l := range r.Replay {
-		p, ok := Closeness(r.Replay[i:i+1], r.MeasuredSeconds)
-		if ok && p.far() && l.File.Rate/l.File.Batch*r.MeasuredSeconds >= enoughBatches {
-			r.Warn("%s: %s has %s; batches grow while a client waits for the cluster", UnlikeTheFile, l.Name, p.inPercent())
+	hasKind := func(kind string) func(string) bool {
+		return func(warning string) bool { return strings.HasPrefix(warning, kind) }
+	}
+	r.Warnings = slices.DeleteFunc(slices.DeleteFunc(slices.Clone(r.Warnings), hasKind(UnlikeTheFile)), hasKind(largerBatches))
+	check := func(name string, lines []Replayed, advice string) {
+		p, ok := Closeness(lines, r.MeasuredSeconds)
+		if !ok || !slices.ContainsFunc([]float64{p.Rate, p.Size, p.Batch, p.Ratio}, Far) {
 			return
 		}
+		kind := UnlikeTheFile
+		// Larger batches also compress better.
+		if p.Batch > 100+nearPercent && !Far(p.Rate) && !Far(p.Size) && p.Ratio >= 100-nearPercent {
+			kind, advice = largerBatches, "; batches grow while a client waits for the cluster"
+		}
+		if !slices.ContainsFunc(r.Warnings, hasKind(kind)) {
+			r.Warn("%s: %s has %s%s", kind, name, p.inPercent(), advice)
+		}
 	}
-	if p, ok := Closeness(r.Replay, r.MeasuredSeconds); ok && p.far() {
-		r.Warn("%s: the sum has %s; rare batches need a longer --duration", UnlikeTheFile, p.inPercent())
+	advice := ""
+	for i, l := range r.Replay {
+		if l.File.Rate/l.File.Batch*r.MeasuredSeconds >= enoughBatches {
+			check(l.Name, r.Replay[i:i+1], "")
+		} else {
+			advice = "; rare batches need a longer --duration"
+		}
 	}
+	check("the sum", r.Replay, advice)
 }
 
 func (t *rows) replay(r *Result) {

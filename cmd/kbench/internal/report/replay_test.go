@@ -1,0 +1,36 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestWarningsOfOtherTraffic(t *testing.T) {
+	line := func(records, batches int64) Replayed {
+		return Replayed{
+			File: Shape{Rate: 2000, Size: 1, Batch: 10, Ratio: 1}, Records: records, Batches: batches, Plain: records, Packed: records,
+			Generated: records, ValueBytes: records,
+		}
+	}
+	for name, tt := range map[string]struct {
+		lines []Replayed
+		want  []string
+	}{
+		"close":                      {[]Replayed{line(1900, 200)}, nil},
+		"few records":                {[]Replayed{line(1000, 100)}, []string{UnlikeTheFile}},
+		"split batches":              {[]Replayed{line(2000, 400)}, []string{UnlikeTheFile}},
+		"joined batches":             {[]Replayed{line(2000, 100)}, []string{"larger batches"}},
+		"joined, and a missing line": {[]Replayed{line(2000, 100), line(0, 0)}, []string{"larger batches", UnlikeTheFile}},
+	} {
+		r := &Result{Replay: tt.lines, MeasuredSeconds: 1, Warnings: []string{UnlikeTheFile + ": in one of several workers"}}
+		r.WarnOfOtherTraffic()
+		var kinds []string
+		for _, warning := range r.Warnings {
+			kinds = append(kinds, strings.Split(warning, ":")[0])
+		}
+		if !slices.Equal(kinds, tt.want) {
+			t.Errorf("%s: %q", name, r.Warnings)
+		}
+	}
+}
