@@ -302,3 +302,32 @@ func TestRecordManyTopics(t *testing.T) {
 		t.Errorf("%d bytes with %d sets: %+v", out.Len(), len(s.Traffic), sum)
 	}
 }
+
+func TestRecordFollowsARecreatedTopic(t *testing.T) {
+	t.Parallel()
+	f, ctx := startFront(t), t.Context()
+	admin := adminOf(t, f.address)
+	if _, err := admin.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	file := f.recorded(t, func(round int) {
+		if round == 1 {
+			_, deleteErr := admin.DeleteTopic(ctx, "t")
+			if _, err := admin.CreateTopic(ctx, 1, 1, map[string]*string{"retention.ms": new("5000000")}, "t"); err != nil || deleteErr != nil {
+				t.Error(err, deleteErr)
+			}
+		}
+		if round >= 1 {
+			f.produce(t, &kgo.Record{Topic: "t", Value: make([]byte, 222)})
+		}
+	})
+	wantFile(t, file, "size=222", "retention.ms=5000000", "1 topic(s) that were deleted and created again", "1 fetch(es)")
+}
+
+// produce sends records to their partitions, with a new client.
+func (f *front) produce(t *testing.T, records ...*kgo.Record) {
+	producer := f.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err := producer.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Error(err)
+	}
+}

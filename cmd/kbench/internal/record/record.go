@@ -58,11 +58,12 @@ type topic struct {
 	config     map[string]string // nil if it could not be read
 	tallies    map[class]*tally
 	// offsets is the weight of all sampled batches, markers included, and bytes what they took of the budget.
-	offsets float64
-	bytes   int64
-	next    int   // where the next sample begins, in the order of sampleTopic
-	denied  bool  // reading it is not allowed
-	readers []int // the members of each of its groups
+	offsets   float64
+	bytes     int64
+	next      int   // where the next sample begins, in the order of sampleTopic
+	denied    bool  // reading it is not allowed
+	recreated bool  // it was deleted and created again meanwhile
+	readers   []int // the members of each of its groups
 }
 
 // partition holds the progress of a partition. Its end is -1 while it is unknown.
@@ -163,6 +164,12 @@ func (r *recorder) addPartitions(details kadm.TopicDetails) (added int) {
 		if t == nil {
 			t = &topic{name: d.Topic, id: d.ID, replicas: d.Partitions.NumReplicas(), tallies: map[class]*tally{}}
 			r.topics, r.byName[t.name] = append(r.topics, t), t
+		}
+		if t.id != d.ID { // its offsets have begun again
+			t.id, t.config, t.recreated = d.ID, nil, true
+			for i := range t.partitions {
+				t.partitions[i].end = -1
+			}
 		}
 		for ; len(t.partitions) < len(d.Partitions); added++ {
 			t.partitions = append(t.partitions, partition{leader: -1, end: -1})

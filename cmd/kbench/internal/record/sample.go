@@ -32,6 +32,7 @@ type sampler struct {
 	seed       maphash.Seed
 	keysLeft   int
 	unreadable int // batches
+	failed     int // fetches
 }
 
 func newSampler() sampler { return sampler{seed: maphash.MakeSeed(), keysLeft: maxKeys} }
@@ -105,6 +106,9 @@ func (r *recorder) read(ctx context.Context, t *topic, index int, allowed int64)
 		}
 		data, err := r.fetch(ctx, t, index, offset, int32(size))
 		t.denied = errors.Is(err, kerr.TopicAuthorizationFailed)
+		if err != nil && !t.denied {
+			r.failed++
+		}
 		r.bytes, t.bytes, allowed = r.bytes+int64(len(data)), t.bytes+int64(len(data)), allowed-max(size, int64(len(data)))-1
 		before := offset
 		for batch, rest, err := recordbatch.Next(data); err == nil && offset < p.end; batch, rest, err = recordbatch.Next(rest) {

@@ -301,7 +301,7 @@ show      client.cores
 
 // notes says what was not seen, and what stands in its place. It names no topic and no group.
 func (r *recorder) notes() []string {
-	var denied, unsampled, unconfigured, inStore, recompressed, anonymous int
+	var denied, unsampled, unconfigured, inStore, recompressed, anonymous, recreated int
 	for _, t := range r.topics {
 		count := func(n *int, condition bool) {
 			if condition {
@@ -311,6 +311,7 @@ func (r *recorder) notes() []string {
 		count(&anonymous, slices.ContainsFunc(slices.Collect(maps.Keys(t.tallies)), func(c class) bool { return !c.idempotent }))
 		count(&unsampled, t.lacksSample() && !t.denied)
 		count(&denied, t.denied)
+		count(&recreated, t.recreated)
 		count(&unconfigured, t.config == nil)
 		count(&inStore, t.config[tiered] != "")
 		count(&recompressed, t.config["compression.type"] != "")
@@ -328,6 +329,8 @@ func (r *recorder) notes() []string {
 	add(unsampled, "the records of %d topic(s), which were deleted at once, or exceed the time or --max-bytes; "+
 		"those of a topic with a similar rate are assumed, or else records of %d bytes", assumedBytes)
 	add(r.appeared, "the first records of %d partition(s) that appeared meanwhile; the rates are too low")
+	add(recreated, "some records of %d topic(s) that were deleted and created again; the rates are too low, and mix both topics")
+	add(r.failed, "the batches of %d fetch(es) that failed; the rest of the sample stands for them")
 	add(r.unreadable, "%d sampled batch(es), which are damaged, too large or in an old format")
 	add(anonymous, "the number of producers without an id, in %d topic(s); one for every %d batches a second is assumed",
 		requestsPerProducer)
