@@ -331,3 +331,20 @@ func (f *front) produce(t *testing.T, records ...*kgo.Record) {
 		t.Error(err)
 	}
 }
+
+func TestRecordKeepsTheRoundsBeforeAFailure(t *testing.T) {
+	t.Parallel()
+	f := startFront(t)
+	admin := adminOf(t, f.address)
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	file := f.recorded(t, func(round int) {
+		if round < 3 {
+			f.produce(t, &kgo.Record{Topic: "t", Value: make([]byte, 222)})
+		} else if _, err := admin.DeleteTopic(t.Context(), "t"); err != nil && round == 3 {
+			t.Error(err)
+		}
+	})
+	wantFile(t, file, "size=222", " of 5 rounds")
+}

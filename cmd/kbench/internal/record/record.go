@@ -90,6 +90,7 @@ type recorder struct {
 	admin   *kadm.Client
 	topics  []*topic
 	byName  map[string]*topic
+	began   time.Time
 	elapsed time.Duration // from the first ends to the last
 	sampler
 	gaps
@@ -97,6 +98,7 @@ type recorder struct {
 
 // gaps counts what could not be seen.
 type gaps struct {
+	missed      int // rounds without any end offset
 	unlisted    int // partitions whose end was unknown in some round
 	appeared    int // partitions that were not there at first
 	groups      int // that could not be described
@@ -116,17 +118,23 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 	if err := r.readEnds(ctx); err != nil {
 		return "", err
 	}
-	began := pace.Now()
+	r.began = time.Now()
+	began := pace.At(r.began)
+	var failure error // of the last round that has failed
 	for round := 1; round <= rounds; round++ {
 		if err := pace.SleepUntil(ctx, began+int64(o.Duration)*int64(round)/rounds); err != nil {
 			return "", err
 		}
 		if err := r.readEnds(ctx); err != nil {
-			return "", err
+			r.missed, failure = r.missed+1, err // the next round counts its records
+		} else {
+			r.elapsed = time.Since(r.began)
+			r.sampleRound(ctx, round, time.Now().Add(max(o.Duration/rounds, minSampleTime)))
 		}
-		r.elapsed = time.Duration(pace.Now() - began)
-		r.sampleRound(ctx, round, time.Now().Add(max(o.Duration/rounds, minSampleTime)))
 		o.Progress(round, rounds)
+	}
+	if r.missed == rounds {
+		return "", failure
 	}
 	r.readConfigs(ctx) // of the topics that have appeared since
 	r.readGroups(ctx, commits)

@@ -265,7 +265,7 @@ func (r *recorder) file() (string, error) {
 	fmt.Fprintf(&b, "title     Recorded traffic: %s records (%s) a second in %s topic(s)\n",
 		humanize.CommafWithDigits(sum.Rate, 0), humanize.Bytes(uint64(sum.Bytes)), humanize.Comma(int64(sum.Topics)))
 	fmt.Fprintf(&b, "about     Recorded for %v from %s UTC, with a sample of %s.\n",
-		r.elapsed.Round(time.Second), time.Now().Add(-r.elapsed).UTC().Format("2006-01-02 15:04"), humanize.Bytes(uint64(r.bytes)))
+		r.elapsed.Round(time.Second), r.began.UTC().Format("2006-01-02 15:04"), humanize.Bytes(uint64(r.bytes)))
 	for _, note := range notes {
 		fmt.Fprintln(&b, "about    ", note)
 	}
@@ -325,6 +325,8 @@ func (r *recorder) notes() []string {
 			notes = append(notes, fmt.Sprintf("Not seen: "+format+".", append([]any{n}, args...)...))
 		}
 	}
+	add(r.missed, "%d of %d rounds, in which the cluster did not respond or the topics were gone; "+
+		"the rates are means up to the last round that was seen", rounds)
 	add(denied, "the records of %d topic(s), which the user may not read; single uncompressed records of %d bytes are assumed", assumedBytes)
 	add(unsampled, "the records of %d topic(s), which were deleted at once, or exceed the time or --max-bytes; "+
 		"those of a topic with a similar rate are assumed, or else records of %d bytes", assumedBytes)
