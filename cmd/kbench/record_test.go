@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -347,4 +348,31 @@ func TestRecordKeepsTheRoundsBeforeAFailure(t *testing.T) {
 		}
 	})
 	wantFile(t, file, "size=222", " of 5 rounds")
+}
+
+// The quota delays each fetch by at least a second, so a round has time for only a few.
+func TestRecordUnderAQuota(t *testing.T) {
+	t.Parallel()
+	const partitions = 8
+	f := startFront(t)
+	admin := adminOf(t, f.address)
+	_, createErr := admin.CreateTopic(t.Context(), partitions, 1, nil, "t")
+	_, err := admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("kbench")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 1000}},
+	}})
+	if err != nil || createErr != nil {
+		t.Fatal(err, createErr)
+	}
+	file := f.recorded(t, func(round int) {
+		for i := int32(0); round == 5 && i < partitions; i++ {
+			f.produce(t, &kgo.Record{Topic: "t", Partition: i, Value: make([]byte, 13_000)})
+		}
+	})
+	wantFile(t, file, "a quota throttled")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n := f.requests[kmsg.Fetch]; n >= partitions {
+		t.Errorf("%d fetches", n)
+	}
 }

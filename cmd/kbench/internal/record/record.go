@@ -129,7 +129,7 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 			r.missed, failure = r.missed+1, err // the next round counts its records
 		} else {
 			r.elapsed = time.Since(r.began)
-			r.sampleRound(ctx, round, time.Now().Add(max(o.Duration/rounds, minSampleTime)))
+			r.sampleRound(ctx, round, max(o.Duration/rounds, minSampleTime))
 		}
 		o.Progress(round, rounds)
 	}

@@ -28,18 +28,20 @@ const (
 
 // sampler holds what all samples share.
 type sampler struct {
-	bytes      int64 // sampled so far
-	seed       maphash.Seed
-	keysLeft   int
-	unreadable int // batches
-	failed     int // fetches
+	bytes             int64 // sampled so far
+	seed              maphash.Seed
+	keysLeft          int
+	unreadable        int // batches
+	failed, throttled int // fetches
 }
 
 func newSampler() sampler { return sampler{seed: maphash.MakeSeed(), keysLeft: maxKeys} }
 
 // sampleRound samples the records of the last round, from the busiest topic on. Half of the budget is shared equally among the topics
 // that have got records, and half by their rates.
-func (r *recorder) sampleRound(ctx context.Context, round int, deadline time.Time) {
+func (r *recorder) sampleRound(ctx context.Context, round int, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit) // also ends the client's wait for a quota
+	defer cancel()
 	totals, sum := map[*topic]float64{}, 0.0
 	var active []*topic
 	for _, t := range r.topics {
@@ -53,7 +55,7 @@ func (r *recorder) sampleRound(ctx context.Context, round int, deadline time.Tim
 	})
 	due := float64(r.MaxBytes) * float64(round) / rounds
 	for _, t := range active {
-		if time.Now().After(deadline) {
+		if ctx.Err() != nil {
 			return
 		}
 		r.sampleTopic(ctx, t, int64(due*(1/float64(len(active))+totals[t]/sum)/2)-t.bytes)
@@ -79,7 +81,7 @@ func (r *recorder) sampleTopic(ctx context.Context, t *topic, allowed int64) {
 	}
 	limit, markers, written, sampled := t.bytes+allowed, moments{}, moments{}, 0
 	for _, position := range chosen {
-		if t.bytes >= limit || t.denied {
+		if t.bytes >= limit || t.denied || ctx.Err() != nil {
 			break
 		}
 		i := order[position]
@@ -106,7 +108,7 @@ func (r *recorder) read(ctx context.Context, t *topic, index int, allowed int64)
 		}
 		data, err := r.fetch(ctx, t, index, offset, int32(size))
 		t.denied = errors.Is(err, kerr.TopicAuthorizationFailed)
-		if err != nil && !t.denied {
+		if err != nil && !t.denied && ctx.Err() == nil {
 			r.failed++
 		}
 		r.bytes, t.bytes, allowed = r.bytes+int64(len(data)), t.bytes+int64(len(data)), allowed-max(size, int64(len(data)))-1
@@ -131,6 +133,9 @@ func (r *recorder) fetch(ctx context.Context, t *topic, index int, offset int64,
 	req.MaxBytes = size
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(ctx, r.client.Broker(int(t.partitions[index].leader)))
+	if err == nil && resp.ThrottleMillis > 0 {
+		r.throttled++
+	}
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil, err
 	}

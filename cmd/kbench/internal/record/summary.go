@@ -332,6 +332,7 @@ func (r *recorder) notes() []string {
 		"those of a topic with a similar rate are assumed, or else records of %d bytes", assumedBytes)
 	add(r.appeared, "the first records of %d partition(s) that appeared meanwhile; the rates are too low")
 	add(recreated, "some records of %d topic(s) that were deleted and created again; the rates are too low, and mix both topics")
+	add(r.throttled, "a part of the sample, because a quota throttled %d fetch(es); the rates do not depend on the sample")
 	add(r.failed, "the batches of %d fetch(es) that failed; the rest of the sample stands for them")
 	add(r.unreadable, "%d sampled batch(es), which are damaged, too large or in an old format")
 	add(anonymous, "the number of producers without an id, in %d topic(s); one for every %d batches a second is assumed",
