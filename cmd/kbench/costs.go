@@ -140,8 +140,9 @@ func (c *costs) stop(r *report.Result) error {
 		r.CPUQuota = &quota
 	}
 	notClient := used.Seconds() - cpu
-	if c.othersFrom != nil && c.othersTo != nil {
-		exact := c.othersTo.Since(c.othersFrom).Seconds()
+	others, known := c.othersTo.Since(c.othersFrom)
+	if known && c.othersFrom != nil && c.othersTo != nil {
+		exact := others.Seconds()
 		r.WholeMachine, notClient = &report.Cost{CPUSeconds: exact, Cores: exact / elapsed}, exact+stolen.Seconds()
 	}
 	if c.pid == 0 {

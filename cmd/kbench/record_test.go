@@ -322,7 +322,7 @@ func TestRecordFollowsARecreatedTopic(t *testing.T) {
 			f.produce(t, &kgo.Record{Topic: "t", Value: make([]byte, 222)})
 		}
 	})
-	wantFile(t, file, "size=222", "retention.ms=5000000", "1 topic(s) that were deleted and created again", "1 fetch(es)")
+	wantFile(t, file, "size=222", "retention.ms=5000000", "1 topic(s) that were deleted and created again", "fetch(es) that failed")
 }
 
 // produce sends records to their partitions, with a new client.

@@ -11,7 +11,16 @@ import (
 //
 // Its sum is exact, unlike that of /proc/stat. Most kernels fill that file by looking at each CPU a few hundred times a second, so a
 // load on a fixed schedule can appear several times larger or smaller than it is.
-type All map[int]time.Duration
+type All map[int]times
+
+type times struct {
+	own      time.Duration
+	children time.Duration // the whole lifetimes of those that the process has reaped
+	kernel   bool          // it is a kernel thread, whose time no parent gets
+}
+
+// kthreadd is the process id of the parent of all kernel threads.
+const kthreadd = 2
 
 // ReadAll returns nil if the kernel's threads are hidden, as in a container.
 func ReadAll() All { return readAll("/proc") }
@@ -25,8 +34,8 @@ func readAll(proc string) All {
 			continue
 		}
 		stat, _ := readFile(proc + "/" + e.Name() + "/stat") // the process may have exited
-		if u, err := parseStat(stat); err == nil {
-			all[pid] = u.CPU()
+		if v, err := statFields(stat); err == nil {
+			all[pid] = times{time.Duration(v[utime]+v[stime]) * tick, time.Duration(v[cutime]+v[cstime]) * tick, v[ppid] == kthreadd}
 		}
 		seesKernel = seesKernel || strings.HasPrefix(stat, "2 (kthreadd) ")
 	}
@@ -36,11 +45,30 @@ func readAll(proc string) All {
 	return all
 }
 
-// Since returns the CPU time that was used after an earlier reading. A process that has exited meanwhile counts for its parent,
-// with all its time.
-func (a All) Since(earlier All) (used time.Duration) {
-	for pid, t := range a {
-		used += max(0, t-earlier[pid])
+// Since returns the CPU time that was used after an earlier reading. A process that has exited meanwhile counts for its parent with
+// its whole lifetime, so what it had used before is subtracted. The result is unknown if the parents have got less than that, as
+// when one ignores SIGCHLD.
+func (a All) Since(earlier All) (used time.Duration, known bool) {
+	var reaped time.Duration
+	for pid, now := range a {
+		used, reaped = used+now.own, reaped+now.children
+		if before := earlier[pid]; now.follows(before) {
+			used, reaped = used-before.own, reaped-before.children
+		}
 	}
-	return used
+	for pid, before := range earlier {
+		now, exists := a[pid]
+		if exited := !exists || !now.follows(before); exited && !before.kernel {
+			reaped -= before.own + before.children
+		}
+	}
+	if reaped < 0 {
+		return 0, false
+	}
+	return used + reaped, true
+}
+
+// follows reports whether t can be a later reading of the same process. If not, another process has got its id.
+func (t times) follows(before times) bool {
+	return t.own >= before.own && t.children >= before.children
 }

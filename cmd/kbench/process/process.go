@@ -179,6 +179,7 @@ func readFile(name string) (string, error) {
 
 // The numbers of the fields of a stat file that follow the command name (proc(5)).
 const (
+	ppid                         = 1
 	utime, stime, cutime, cstime = 11, 12, 13, 14
 	numThreads                   = 17
 )
@@ -191,7 +192,7 @@ func statFields(stat string) (v [numThreads + 1]int64, err error) {
 	if i < 0 || len(f) < len(v) {
 		return v, fmt.Errorf("cannot parse the stat file: %.80q", stat)
 	}
-	for _, n := range []int{utime, stime, cutime, cstime, numThreads} {
+	for _, n := range []int{ppid, utime, stime, cutime, cstime, numThreads} {
 		if v[n], err = strconv.ParseInt(f[n], 10, 64); err != nil {
 			return v, fmt.Errorf("cannot parse the stat file: %w", err)
 		}
