@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/dustin/go-humanize"
@@ -96,7 +98,18 @@ func (o *replayOptions) load(r *report.Result) traffic.Traffic {
 	if producers < o.producers || members < 1 {
 		r.Warn("fewer clients: one process runs about %d producers and %d consumers; --hosts adds more", maxWorkers, maxConsumers)
 	}
-	return o.traffic.Scaled(o.scale, producers, members)
+	scaled := o.traffic.Scaled(o.scale, producers, members)
+	var cut []string
+	for _, t := range scaled {
+		if slices.ContainsFunc(t.Producers, load.CutsTransactions) {
+			cut = append(cut, t.Name)
+		}
+	}
+	if len(cut) > 0 {
+		r.Warn("shorter transactions: those of %s end after %v, so they have fewer records than in the file, and there are more commits",
+			strings.Join(cut, ", "), load.MaxTransactionTime)
+	}
+	return scaled
 }
 
 // replayedSet is a set of topics with its clients.

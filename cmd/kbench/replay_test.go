@@ -324,3 +324,19 @@ func TestNothingDue(t *testing.T) {
 		wantNoFigure(t, "^no record was due", slices.Concat([]string{"capacity", allQuiet}, where, search)...)
 	}
 }
+
+func TestReplayWarnsOfLongTransactions(t *testing.T) {
+	t.Parallel()
+	file := writeScenario(t, "long", `title t
+topics long
+producers count=2 rate=20 size=100 transaction=200
+topics short
+producers rate=20 size=100 transaction=200
+topics whole
+producers rate=1 size=100 batch=200 transaction=200
+`+runLoad)
+	r := measured(t, "run", file, "-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms")
+	if text := strings.Join(r.Warnings, "\n"); !strings.Contains(text, "shorter transactions: those of long end after 15s") {
+		t.Error(text)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -153,8 +154,15 @@ func (p *kgoProducer) request(ctx context.Context, g *generator, turns *turns, d
 	return records
 }
 
-// maxTransactionTime ends a transaction well before its timeout, also if a low --scale leaves it without its records.
-const maxTransactionTime = 15 * time.Second
+// MaxTransactionTime ends a transaction well before its timeout, also if a low --scale leaves it without its records.
+const MaxTransactionTime = 15 * time.Second
+
+// CutsTransactions reports whether the last request of these producers' mean transaction is due only after MaxTransactionTime.
+func CutsTransactions(p *traffic.Producers) bool {
+	request := p.Batch.Mean() * p.Request // records
+	beforeLast := (math.Ceil(p.Transaction/request) - 1) * request
+	return beforeLast/(p.Rate/float64(p.Count)) >= MaxTransactionTime.Seconds()
+}
 
 // replayTransaction ends a producer's transactions after the recorded number of records. Without transactions it does nothing.
 type replayTransaction struct {
@@ -175,7 +183,7 @@ func (t *replayTransaction) begin(due int64) error {
 // add counts the records of a request. The next request is due at nextDue.
 func (t *replayTransaction) add(ctx context.Context, records int, nextDue float64) error {
 	t.records += records
-	canWait := t.records < t.p.o.TransactionRecords && nextDue-float64(t.began) < float64(maxTransactionTime)
+	canWait := t.records < t.p.o.TransactionRecords && nextDue-float64(t.began) < float64(MaxTransactionTime)
 	if !t.open || canWait {
 		return nil
 	}

@@ -77,8 +77,8 @@ func TestReplayEndsTransactions(t *testing.T) {
 		open        bool
 		keptRecords int
 	}{
-		"waits for more records":   {records: 4, untilNext: maxTransactionTime - time.Second, open: true, keptRecords: 4},
-		"ends by time":             {records: 4, untilNext: maxTransactionTime},
+		"waits for more records":   {records: 4, untilNext: MaxTransactionTime - time.Second, open: true, keptRecords: 4},
+		"ends by time":             {records: 4, untilNext: MaxTransactionTime},
 		"ends with enough of them": {records: 13, untilNext: time.Second, keptRecords: 3},
 	} {
 		txn := replayTransaction{p: p, open: true, began: int64(began)}
