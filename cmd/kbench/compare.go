@@ -198,7 +198,7 @@ func withCluster(ctx context.Context, s *comparison.System, use func(*connection
 
 func deleteTopics(s *comparison.System, topics []string) {
 	if err := withCluster(context.Background(), s, func(c *connection) { c.deleteFamily(topics[0]) }); err != nil {
-		fmt.Fprintf(os.Stderr, "%s%s: %v\n", report.LeftBehind, strings.Join(topics, ", "), err)
+		fmt.Fprintf(os.Stderr, "%stopic %s: %v\n", report.LeftBehind, strings.Join(topics, ", "), err)
 	}
 }
 

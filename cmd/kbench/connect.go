@@ -104,7 +104,7 @@ func (c *connection) deleteFamily(name string) {
 	req := kmsg.NewPtrMetadataRequest() // kadm would answer from its cache
 	resp, err := req.RequestWith(ctx, c.client)
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "%s%s*: %v\n", report.LeftBehind, name, err)
+		fmt.Fprintf(os.Stderr, "%stopic %s*: %v\n", report.LeftBehind, name, err)
 		return
 	}
 	var names []string
@@ -116,27 +116,46 @@ func (c *connection) deleteFamily(name string) {
 	c.deleteTopics(names...)
 }
 
-// deleteGroups deletes the consumer groups whose names begin with a prefix, which must have a random part. It first removes their
-// members: those of a lost process stay until their session timeout. Errors are ignored, because the cluster removes such a group
-// by itself, only later.
-func (c *connection) deleteGroups(prefix string) {
+// deleteGroupFamily deletes the consumer groups whose names begin with a prefix, which must have a random part.
+func (c *connection) deleteGroupFamily(prefix string) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
-	listed, _ := c.admin.ListGroups(ctx)
-	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return !strings.HasPrefix(name, prefix) })
+	listed, err := c.admin.ListGroups(ctx)
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "%sgroup %s*, if any: %v\n", report.LeftBehind, prefix, err)
+	}
+	c.deleteGroups(slices.DeleteFunc(listed.Groups(), func(name string) bool { return !strings.HasPrefix(name, prefix) })...)
+}
+
+// deleteGroups deletes consumer groups, and warns of those that are left. It first removes their members: those of a lost process, or
+// those that could not leave, stay until their session timeout.
+func (c *connection) deleteGroups(names ...string) {
 	if len(names) == 0 {
 		return
 	}
-	groups, _ := c.admin.DescribeGroups(ctx, names...)
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
+	defer cancel()
+	groups, _ := c.admin.DescribeGroups(ctx, names...) // the deletion fails if a member is left
 	for name, group := range groups {
 		leave := kmsg.NewPtrLeaveGroupRequest() // kadm removes only static members
 		leave.Group = name
 		for _, m := range group.Members {
 			leave.Members = append(leave.Members, kmsg.LeaveGroupRequestMember{MemberID: m.MemberID})
 		}
-		_, _ = leave.RequestWith(ctx, c.client)
+		if len(leave.Members) > 0 {
+			_, _ = leave.RequestWith(ctx, c.client)
+		}
 	}
-	_, _ = c.admin.DeleteGroups(ctx, names...)
+	deleted, err := c.admin.DeleteGroups(ctx, names...)
+	for _, name := range names {
+		response, answered := deleted[name]
+		if !answered {
+			response.Err = err
+		}
+		if response.Err != nil && !errors.Is(response.Err, kerr.GroupIDNotFound) {
+			fmt.Fprintf(os.Stderr, "%sgroup %s: %v\n", report.LeftBehind, name, response.Err)
+		}
+	}
 }
 
 // deleteTopics deletes temporary topics, also after an interruption. A topic that cannot be deleted does
@@ -154,7 +173,7 @@ func (c *connection) deleteAtOnce(names []string) {
 	deleted, err := c.admin.DeleteTopics(ctx, names...)
 	for _, name := range names {
 		if err := errors.Join(err, deleted[name].Err); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			fmt.Fprintf(os.Stderr, "%s%s: %v\n", report.LeftBehind, name, err)
+			fmt.Fprintf(os.Stderr, "%stopic %s: %v\n", report.LeftBehind, name, err)
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -93,6 +95,31 @@ func TestDyingBroker(t *testing.T) {
 				"--timeout", "5s")...)
 			<-done
 		})
+	}
+}
+
+// The members of a group would try to leave it for minutes.
+func TestPausedBrokerWithGroups(t *testing.T) {
+	t.Parallel()
+	f := startFront(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 80*time.Second)
+	defer cancel()
+	var out bytes.Buffer
+	cmd := exec.CommandContext(ctx, executable(t), "e2e", "-b", f.address, "-t", "t", "-p", "2", "--groups", "2", "--consumers", "2",
+		"-r", "100", "--warm-up", "0s", "-d", "1h", "--timeout", "5s")
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), asKbench+"=1"), &out, &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	admin := adminOf(t, f.address)
+	eventually(t, "the run has begun", func() bool {
+		ends, _ := admin.ListEndOffsets(t.Context(), "t")
+		return ends["t"][0].Offset+ends["t"][1].Offset > 0
+	})
+	f.paused.Store(true)
+	err := cmd.Wait()
+	if cmd.ProcessState.ExitCode() != exitFailed || strings.Count(out.String(), "cannot delete group kbench-") != 2 {
+		t.Errorf("%v\n%s", err, &out)
 	}
 }
 

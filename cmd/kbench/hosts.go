@@ -128,7 +128,7 @@ func (c *crew) close() {
 	if c.o.temporary {
 		c.cluster.deleteFamily(c.o.topic)
 	}
-	c.cluster.deleteGroups(c.groupPrefix)
+	c.cluster.deleteGroupFamily(c.groupPrefix)
 	c.cluster.close()
 }
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,6 +30,8 @@ import (
 type front struct {
 	address string // the broker advertises it
 
+	paused atomic.Bool // no request gets a response
+
 	mu sync.Mutex
 	// beforeEnds is called before kbench gets end offsets, so that records are written during a recording, however slow the machine is.
 	beforeEnds func(round int)
@@ -42,7 +45,7 @@ func startFront(t *testing.T) *front {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { listener.Close() })
-	f := &front{address: listener.Addr().String(), requests: map[kmsg.Key]int{}}
+	f := &front{address: listener.Addr().String(), beforeEnds: func(int) {}, requests: map[kmsg.Key]int{}}
 	broker := startForReplay(t, "advertised.listeners", "PLAINTEXT://"+f.address)
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
@@ -60,6 +63,9 @@ func (f *front) serve(client net.Conn, address string) {
 	}
 	defer broker.Close()
 	for request := readFrame(client); request != nil; request = readFrame(client) {
+		if f.paused.Load() {
+			continue
+		}
 		const keyAt, clientIDAt = 4, 14
 		key, counted := kmsg.Key(binary.BigEndian.Uint16(request[keyAt:])), bytes.HasPrefix(request[clientIDAt:], []byte("kbench"))
 		if counted {

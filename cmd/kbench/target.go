@@ -309,9 +309,5 @@ func (t *target) close() {
 	defer t.connection.close()
 	t.remoteBrokers.close()
 	t.deleteTopics(t.temporary...)
-	if len(t.groups) > 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), t.timeout)
-		defer cancel()
-		_, _ = t.admin.DeleteGroups(ctx, t.groups...) // the cluster removes an empty group by itself, only later
-	}
+	t.deleteGroups(t.groups...)
 }

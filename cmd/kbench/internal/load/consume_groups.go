@@ -26,6 +26,9 @@ const (
 	// cluster's offsets topic.
 	groupTimeout = 3 * time.Minute
 	groupPoll    = 10 * time.Millisecond
+
+	// leaveTimeout limits the wait for the members to leave. A client would retry for minutes if the coordinator does not respond.
+	leaveTimeout = 2 * time.Second
 )
 
 // Groups are consumer groups of the real driver. Each group reads the whole topic and commits its
@@ -33,6 +36,7 @@ const (
 type Groups struct {
 	o       *ConsumeOptions
 	members []*member
+	abandon context.CancelFunc // fails all requests of the members
 }
 
 type member struct {
@@ -44,10 +48,11 @@ type member struct {
 // every member has its partitions. There must be at least as many partitions as members. The
 // members read from o.From, and never stop at o.To. The caller must close the groups.
 func JoinGroups(ctx context.Context, o *ConsumeOptions, names []string) (*Groups, error) {
-	g := &Groups{o: o}
+	clients, abandon := context.WithCancel(context.WithoutCancel(ctx))
+	g := &Groups{o: o, abandon: abandon}
 	for _, name := range names {
 		for range o.Consumers {
-			m, err := newMember(o, name)
+			m, err := newMember(clients, o, name)
 			if err != nil {
 				g.Close()
 				return nil, err
@@ -78,7 +83,7 @@ func (g *Groups) denial() error {
 	return nil
 }
 
-func newMember(o *ConsumeOptions, group string) (m *member, err error) {
+func newMember(ctx context.Context, o *ConsumeOptions, group string) (m *member, err error) {
 	m = new(member)
 	unassign := func(context.Context, *kgo.Client, map[string][]int32) { m.assigned.Store(0) } // the assignors revoke everything
 	from, balancer := map[string]map[int32]int64{o.Topic: o.From}, kgo.RangeBalancer()
@@ -87,6 +92,7 @@ func newMember(o *ConsumeOptions, group string) (m *member, err error) {
 		balancer = kgo.RoundRobinBalancer()
 	}
 	m.client, err = o.newClient(
+		kgo.WithContext(ctx),
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics(slices.Collect(maps.Keys(from))...), kgo.Balancers(balancer),
 		kgo.HeartbeatInterval(groupHeartbeat), kgo.AutoCommitInterval(groupCommit), kgo.MetadataMinAge(groupMetadata),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
@@ -126,8 +132,11 @@ func (g *Groups) Run(ctx context.Context, m *Meter) error {
 	})
 }
 
-// Close makes the members leave their groups.
+// Close makes the members leave their groups. Those that take longer than leaveTimeout stay members.
 func (g *Groups) Close() {
+	defer g.abandon()
+	timer := time.AfterFunc(leaveTimeout, g.abandon)
+	defer timer.Stop()
 	var wg sync.WaitGroup
 	for _, m := range g.members {
 		wg.Go(m.client.Close)

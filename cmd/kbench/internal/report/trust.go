@@ -6,8 +6,8 @@ import (
 	"kserver/cmd/kbench/internal/latency"
 )
 
-// LeftBehind begins the line with which kbench reports a temporary topic that it could not delete.
-const LeftBehind = "kbench: cannot delete topic "
+// LeftBehind begins the line with which kbench reports a temporary topic or group that it could not delete.
+const LeftBehind = "kbench: cannot delete "
 
 // Warn adds a warning. Its kind, such as "throttled", stands before the first colon.
 func (r *Result) Warn(format string, args ...any) {
