@@ -193,6 +193,8 @@ func runOnHosts(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic) 
 	defer c.close()
 	_, sum, err := c.measure()
 	switch {
+	case err != nil && cmd.Context().Err() != nil:
+		return fmt.Errorf("interrupted, and a run with --hosts has no partial result: %w", cmd.Context().Err())
 	case err != nil:
 		return err
 	case strings.HasSuffix(sum.Error, errIntegrity.Error()):

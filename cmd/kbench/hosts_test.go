@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -202,4 +203,22 @@ func TestWorkerOnAnotherClusterIsRefused(t *testing.T) {
 	wantNoFigure(t, "on one: .*the same address leads to the cluster",
 		append(ssh.flags("one"), "produce", "--command-config", "client.properties", "-r", "100", "--warm-up", "0s", "-d", "500ms")...)
 	wantNoTopics(t, other)
+}
+
+func TestInterruptedOnHosts(t *testing.T) {
+	t.Parallel()
+	address, ssh := startForReplay(t), newFakeSSH(t)
+	ctx, interrupt := context.WithCancel(t.Context())
+	admin, done := adminOf(t, address), make(chan error)
+	go func() {
+		done <- run(ctx, newRootCommand(), append(ssh.flags("one"), "produce", "-b", address, "-r", "100", "-d", "1h"))
+	}()
+	eventually(t, "the worker has a topic", func() bool {
+		topics, _ := admin.ListTopics(t.Context())
+		return len(topics) > 0
+	})
+	interrupt()
+	if err := <-done; exitCode(err) != exitInterrupted || !strings.Contains(err.Error(), "interrupted") {
+		t.Error(err)
+	}
 }
