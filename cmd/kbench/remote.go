@@ -45,11 +45,14 @@ func (o *remoteOptions) register(f *pflag.FlagSet) {
 }
 
 func (o *remoteOptions) validate(c *check, f *pflag.FlagSet) {
-	hosts := slices.Clone(o.hosts)
+	hosts, seen := slices.Clone(o.hosts), map[string]bool{}
 	for _, broker := range o.brokers {
 		host, pid := splitBroker(broker)
 		hosts = append(hosts, host)
 		c.rule(pid > 0, "--remote-broker %s: give PID@HOST", broker)
+		process := fmt.Sprint(pid, "@", host)
+		c.rule(!seen[process], "--remote-broker names a process twice: %s", process)
+		seen[process] = true
 	}
 	for _, host := range hosts {
 		c.rule(host != "" && host[0] != '-', "%q is no host", host)

@@ -277,6 +277,7 @@ func TestWrongUsageOfRecordedTraffic(t *testing.T) {
 		"e2e --hosts=-v":                         "is no host",
 		"e2e --remote-broker a":                  "give PID@HOST",
 		"e2e --remote-broker 1@a --broker-pid 1": "--broker-pid does not apply",
+		"e2e --remote-broker 1@a,01@a":           "names a process twice",
 		"record --out shop.txt":                  "--out",
 		"record --topics (":                      "--topics",
 		"record --max-bytes 1":                   "--max-bytes must be",
