@@ -354,6 +354,9 @@ func TestSystems(t *testing.T) {
 		t.Errorf("%v\n%s", err, diff)
 	}
 	const servers = "a=h:9092,i:9092" // the second port must not be read as a process id
+	if _, err := ParseSystem(servers); err == nil || !strings.Contains(err.Error(), "give one address") {
+		t.Errorf("%q: %v", servers, err)
+	}
 	for _, bad := range []string{"", "a", "=h:1", "a b=h:1", "a=h", "a=h:1,x", "a=h:1,-1", servers} {
 		if _, err := ParseSystem(bad); !errors.Is(err, ErrSystem) {
 			t.Errorf("%q: %v", bad, err)

@@ -52,6 +52,9 @@ func ParseSystem(text string) (System, error) {
 		s.RemoteBrokers = strings.Split(rest, ",")[1:]
 		return s, s.validate()
 	}
+	if len(parts) > 1 && strings.Contains(parts[1], ":") {
+		return s, fmt.Errorf("%w %q: give one address of the cluster; only process ids may follow it", ErrSystem, text)
+	}
 	if len(parts) > 1 {
 		var err error
 		if s.PID, err = strconv.Atoi(parts[1]); err != nil {
