@@ -105,6 +105,7 @@ type gaps struct {
 	groupsErr   bool
 	memberless  int // groups that commit without members
 	shareGroups int
+	keyless     int // compacted topics whose keys are assumed
 }
 
 // Run records for o.Duration, and returns the text of a scenario file.

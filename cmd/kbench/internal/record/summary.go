@@ -141,10 +141,14 @@ func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
 		out.Skew = skew
 	}
 	out.Producers = r.producersOf(set)
+	keysAssumed := false
 	for _, p := range out.Producers {
 		if out.Compacted() && p.Keys == 0 { // such a topic refuses records without a key
-			p.Keys = assumedKeys
+			p.Keys, keysAssumed = assumedKeys, true
 		}
+	}
+	if keysAssumed {
+		r.keyless += len(set)
 	}
 	return out
 }
@@ -256,6 +260,9 @@ func (r *recorder) file() (string, error) {
 			name = set[0].name
 		}
 		all = append(all, r.describe(name, set))
+	}
+	if r.keyless > 0 {
+		notes = append(notes, fmt.Sprintf("Not seen: the keys of %d compacted topic(s); %d are assumed.", r.keyless, assumedKeys))
 	}
 	sum := all.Totals()
 	if sum.Rate == 0 {

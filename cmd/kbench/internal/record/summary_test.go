@@ -34,7 +34,9 @@ func TestTopicsWithoutASample(t *testing.T) {
 	r := &recorder{elapsed: time.Second}
 	r.topics = []*topic{quiet, busy, denied, withSample(t, grownBy(1000, nil), 50), withSample(t, grownBy(100, nil), 700)}
 	text, err := r.file()
-	if err != nil || !strings.Contains(text, "the records of 2 topic(s), which were deleted at once") {
+	namesAssumptions := strings.Contains(text, "the records of 2 topic(s), which were deleted at once") &&
+		strings.Contains(text, "the keys of 2 compacted topic(s); 10000 are assumed")
+	if err != nil || !namesAssumptions {
 		t.Errorf("%v\n%s", err, text)
 	}
 	for one, want := range map[*topic]struct {
