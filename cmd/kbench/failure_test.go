@@ -102,7 +102,7 @@ func TestDyingBroker(t *testing.T) {
 func TestPausedBrokerWithGroups(t *testing.T) {
 	t.Parallel()
 	f := startFront(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 80*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Second) // the timeouts add up to about 17 s
 	defer cancel()
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, executable(t), "e2e", "-b", f.address, "-t", "t", "-p", "2", "--groups", "2", "--consumers", "2",
