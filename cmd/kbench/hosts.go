@@ -128,7 +128,7 @@ func (c *crew) close() {
 	if c.o.temporary {
 		c.cluster.deleteFamily(c.o.topic)
 	}
-	c.cluster.deleteGroups(c.groupPrefix)
+	c.cluster.deleteGroupFamily(c.groupPrefix)
 	c.cluster.close()
 }
 
@@ -160,6 +160,7 @@ func (c *crew) measure() ([]message, *report.Result, error) {
 	if err == nil && (sum.Error == "" || sum.Overloaded) {
 		sum.Broker = spent.Broker
 		sum.DivideCosts()
+		sum.WarnOfOtherTraffic()
 	}
 	return answers, sum, err
 }
@@ -192,6 +193,8 @@ func runOnHosts(cmd *cobra.Command, o *commonOptions, recorded traffic.Traffic) 
 	defer c.close()
 	_, sum, err := c.measure()
 	switch {
+	case err != nil && cmd.Context().Err() != nil:
+		return fmt.Errorf("interrupted, and a run with --hosts has no partial result: %w", cmd.Context().Err())
 	case err != nil:
 		return err
 	case strings.HasSuffix(sum.Error, errIntegrity.Error()):

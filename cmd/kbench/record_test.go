@@ -13,9 +13,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,6 +29,8 @@ import (
 // front passes all requests to a broker, and counts those of kbench.
 type front struct {
 	address string // the broker advertises it
+
+	paused atomic.Bool // no request gets a response
 
 	mu sync.Mutex
 	// beforeEnds is called before kbench gets end offsets, so that records are written during a recording, however slow the machine is.
@@ -41,7 +45,7 @@ func startFront(t *testing.T) *front {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { listener.Close() })
-	f := &front{address: listener.Addr().String(), requests: map[kmsg.Key]int{}}
+	f := &front{address: listener.Addr().String(), beforeEnds: func(int) {}, requests: map[kmsg.Key]int{}}
 	broker := startForReplay(t, "advertised.listeners", "PLAINTEXT://"+f.address)
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
@@ -59,6 +63,9 @@ func (f *front) serve(client net.Conn, address string) {
 	}
 	defer broker.Close()
 	for request := readFrame(client); request != nil; request = readFrame(client) {
+		if f.paused.Load() {
+			continue
+		}
 		const keyAt, clientIDAt = 4, 14
 		key, counted := kmsg.Key(binary.BigEndian.Uint16(request[keyAt:])), bytes.HasPrefix(request[clientIDAt:], []byte("kbench"))
 		if counted {
@@ -300,5 +307,78 @@ func TestRecordManyTopics(t *testing.T) {
 	}
 	if sum := s.Traffic.Totals(); sum.Topics != topics || len(s.Traffic) > 15 || out.Len() > 4000 {
 		t.Errorf("%d bytes with %d sets: %+v", out.Len(), len(s.Traffic), sum)
+	}
+}
+
+func TestRecordFollowsARecreatedTopic(t *testing.T) {
+	t.Parallel()
+	f, ctx := startFront(t), t.Context()
+	admin := adminOf(t, f.address)
+	if _, err := admin.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	file := f.recorded(t, func(round int) {
+		if round == 1 {
+			_, deleteErr := admin.DeleteTopic(ctx, "t")
+			if _, err := admin.CreateTopic(ctx, 1, 1, map[string]*string{"retention.ms": new("5000000")}, "t"); err != nil || deleteErr != nil {
+				t.Error(err, deleteErr)
+			}
+		}
+		if round >= 1 {
+			f.produce(t, &kgo.Record{Topic: "t", Value: make([]byte, 222)})
+		}
+	})
+	wantFile(t, file, "size=222", "retention.ms=5000000", "1 topic(s) that were deleted and created again", "fetch(es) that failed")
+}
+
+// produce sends records to their partitions, with a new client.
+func (f *front) produce(t *testing.T, records ...*kgo.Record) {
+	producer := f.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err := producer.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRecordKeepsTheRoundsBeforeAFailure(t *testing.T) {
+	t.Parallel()
+	f := startFront(t)
+	admin := adminOf(t, f.address)
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	file := f.recorded(t, func(round int) {
+		if round < 3 {
+			f.produce(t, &kgo.Record{Topic: "t", Value: make([]byte, 222)})
+		} else if _, err := admin.DeleteTopic(t.Context(), "t"); err != nil && round == 3 {
+			t.Error(err)
+		}
+	})
+	wantFile(t, file, "size=222", " of 5 rounds")
+}
+
+// The quota delays each fetch by at least a second, so a round has time for only a few.
+func TestRecordUnderAQuota(t *testing.T) {
+	t.Parallel()
+	const partitions = 8
+	f := startFront(t)
+	admin := adminOf(t, f.address)
+	_, createErr := admin.CreateTopic(t.Context(), partitions, 1, nil, "t")
+	_, err := admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("kbench")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 1000}},
+	}})
+	if err != nil || createErr != nil {
+		t.Fatal(err, createErr)
+	}
+	file := f.recorded(t, func(round int) {
+		for i := int32(0); round == 5 && i < partitions; i++ {
+			f.produce(t, &kgo.Record{Topic: "t", Partition: i, Value: make([]byte, 13_000)})
+		}
+	})
+	wantFile(t, file, "a quota throttled")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n := f.requests[kmsg.Fetch]; n >= partitions {
+		t.Errorf("%d fetches", n)
 	}
 }

@@ -58,11 +58,12 @@ type topic struct {
 	config     map[string]string // nil if it could not be read
 	tallies    map[class]*tally
 	// offsets is the weight of all sampled batches, markers included, and bytes what they took of the budget.
-	offsets float64
-	bytes   int64
-	next    int   // where the next sample begins, in the order of sampleTopic
-	denied  bool  // reading it is not allowed
-	readers []int // the members of each of its groups
+	offsets   float64
+	bytes     int64
+	next      int   // where the next sample begins, in the order of sampleTopic
+	denied    bool  // reading it is not allowed
+	recreated bool  // it was deleted and created again meanwhile
+	readers   []int // the members of each of its groups
 }
 
 // partition holds the progress of a partition. Its end is -1 while it is unknown.
@@ -89,6 +90,7 @@ type recorder struct {
 	admin   *kadm.Client
 	topics  []*topic
 	byName  map[string]*topic
+	began   time.Time
 	elapsed time.Duration // from the first ends to the last
 	sampler
 	gaps
@@ -96,12 +98,14 @@ type recorder struct {
 
 // gaps counts what could not be seen.
 type gaps struct {
+	missed      int // rounds without any end offset
 	unlisted    int // partitions whose end was unknown in some round
 	appeared    int // partitions that were not there at first
 	groups      int // that could not be described
 	groupsErr   bool
 	memberless  int // groups that commit without members
 	shareGroups int
+	keyless     int // compacted topics whose keys are assumed
 }
 
 // Run records for o.Duration, and returns the text of a scenario file.
@@ -115,17 +119,23 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 	if err := r.readEnds(ctx); err != nil {
 		return "", err
 	}
-	began := pace.Now()
+	r.began = time.Now()
+	began := pace.At(r.began)
+	var failure error // of the last round that has failed
 	for round := 1; round <= rounds; round++ {
 		if err := pace.SleepUntil(ctx, began+int64(o.Duration)*int64(round)/rounds); err != nil {
 			return "", err
 		}
 		if err := r.readEnds(ctx); err != nil {
-			return "", err
+			r.missed, failure = r.missed+1, err // the next round counts its records
+		} else {
+			r.elapsed = time.Since(r.began)
+			r.sampleRound(ctx, round, max(o.Duration/rounds, minSampleTime))
 		}
-		r.elapsed = time.Duration(pace.Now() - began)
-		r.sampleRound(ctx, round, time.Now().Add(max(o.Duration/rounds, minSampleTime)))
 		o.Progress(round, rounds)
+	}
+	if r.missed == rounds {
+		return "", failure
 	}
 	r.readConfigs(ctx) // of the topics that have appeared since
 	r.readGroups(ctx, commits)
@@ -163,6 +173,12 @@ func (r *recorder) addPartitions(details kadm.TopicDetails) (added int) {
 		if t == nil {
 			t = &topic{name: d.Topic, id: d.ID, replicas: d.Partitions.NumReplicas(), tallies: map[class]*tally{}}
 			r.topics, r.byName[t.name] = append(r.topics, t), t
+		}
+		if t.id != d.ID { // its offsets have begun again
+			t.id, t.config, t.recreated = d.ID, nil, true
+			for i := range t.partitions {
+				t.partitions[i].end = -1
+			}
 		}
 		for ; len(t.partitions) < len(d.Partitions); added++ {
 			t.partitions = append(t.partitions, partition{leader: -1, end: -1})

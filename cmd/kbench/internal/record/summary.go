@@ -141,10 +141,14 @@ func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
 		out.Skew = skew
 	}
 	out.Producers = r.producersOf(set)
+	keysAssumed := false
 	for _, p := range out.Producers {
 		if out.Compacted() && p.Keys == 0 { // such a topic refuses records without a key
-			p.Keys = assumedKeys
+			p.Keys, keysAssumed = assumedKeys, true
 		}
+	}
+	if keysAssumed {
+		r.keyless += len(set)
 	}
 	return out
 }
@@ -257,6 +261,9 @@ func (r *recorder) file() (string, error) {
 		}
 		all = append(all, r.describe(name, set))
 	}
+	if r.keyless > 0 {
+		notes = append(notes, fmt.Sprintf("Not seen: the keys of %d compacted topic(s); %d are assumed.", r.keyless, assumedKeys))
+	}
 	sum := all.Totals()
 	if sum.Rate == 0 {
 		return "", errors.New("no topic has got a record in that time: record for longer, or when there is traffic")
@@ -265,7 +272,7 @@ func (r *recorder) file() (string, error) {
 	fmt.Fprintf(&b, "title     Recorded traffic: %s records (%s) a second in %s topic(s)\n",
 		humanize.CommafWithDigits(sum.Rate, 0), humanize.Bytes(uint64(sum.Bytes)), humanize.Comma(int64(sum.Topics)))
 	fmt.Fprintf(&b, "about     Recorded for %v from %s UTC, with a sample of %s.\n",
-		r.elapsed.Round(time.Second), time.Now().Add(-r.elapsed).UTC().Format("2006-01-02 15:04"), humanize.Bytes(uint64(r.bytes)))
+		r.elapsed.Round(time.Second), r.began.UTC().Format("2006-01-02 15:04"), humanize.Bytes(uint64(r.bytes)))
 	for _, note := range notes {
 		fmt.Fprintln(&b, "about    ", note)
 	}
@@ -301,7 +308,7 @@ show      client.cores
 
 // notes says what was not seen, and what stands in its place. It names no topic and no group.
 func (r *recorder) notes() []string {
-	var denied, unsampled, unconfigured, inStore, recompressed, anonymous int
+	var denied, unsampled, unconfigured, inStore, recompressed, anonymous, recreated int
 	for _, t := range r.topics {
 		count := func(n *int, condition bool) {
 			if condition {
@@ -311,6 +318,7 @@ func (r *recorder) notes() []string {
 		count(&anonymous, slices.ContainsFunc(slices.Collect(maps.Keys(t.tallies)), func(c class) bool { return !c.idempotent }))
 		count(&unsampled, t.lacksSample() && !t.denied)
 		count(&denied, t.denied)
+		count(&recreated, t.recreated)
 		count(&unconfigured, t.config == nil)
 		count(&inStore, t.config[tiered] != "")
 		count(&recompressed, t.config["compression.type"] != "")
@@ -324,10 +332,15 @@ func (r *recorder) notes() []string {
 			notes = append(notes, fmt.Sprintf("Not seen: "+format+".", append([]any{n}, args...)...))
 		}
 	}
+	add(r.missed, "%d of %d rounds, in which the cluster did not respond or the topics were gone; "+
+		"the rates are means up to the last round that was seen", rounds)
 	add(denied, "the records of %d topic(s), which the user may not read; single uncompressed records of %d bytes are assumed", assumedBytes)
 	add(unsampled, "the records of %d topic(s), which were deleted at once, or exceed the time or --max-bytes; "+
 		"those of a topic with a similar rate are assumed, or else records of %d bytes", assumedBytes)
 	add(r.appeared, "the first records of %d partition(s) that appeared meanwhile; the rates are too low")
+	add(recreated, "some records of %d topic(s) that were deleted and created again; the rates are too low, and mix both topics")
+	add(r.throttled, "a part of the sample, because a quota throttled %d fetch(es); the rates do not depend on the sample")
+	add(r.failed, "the batches of %d fetch(es) that failed; the rest of the sample stands for them")
 	add(r.unreadable, "%d sampled batch(es), which are damaged, too large or in an old format")
 	add(anonymous, "the number of producers without an id, in %d topic(s); one for every %d batches a second is assumed",
 		requestsPerProducer)
