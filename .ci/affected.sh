@@ -41,12 +41,12 @@ declare -A step_paths=(
 	[link]="$interop_paths
 ^(cluster/(link|peer|transport)|engine/producer|internal/dialect|security/clientconfig)/
 ^(client|cluster|protocol)/(.*[/_])?(link|mirror)
-^engine/(internal/partlog/load|.*recover)
+^engine/(internal/partlog/(load|retention)|.*recover)
 $first_copy_paths"
 	[tiered]="$interop_paths
 ^(cluster/tier|engine/objstore|cmd/kserver/internal/restore)/
 ^(client|cluster|cmd/kserver|engine)/.*(tier|remote|restore|upload|recovery_point|retention)
-^(engine/internal/partlog/(pins|start|range_outside)|cluster/(store_report|replica/(hold|open_txns)))
+^(engine/internal/partlog/(pins|start|snapshots|range_outside)|cluster/(store_report|replica/(hold|open_txns)))
 $first_copy_paths"
 	[registry]="$interop_paths
 ^(schema|web/registry|interop/registry|cmd/kserver/internal/gate)/

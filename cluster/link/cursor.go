@@ -79,6 +79,7 @@ const (
 
 func (p phase) String() string { return [...]string{"comparing", "proving", "skipping", "copying"}[p] }
 
+// phase reads the log end offset, so seek must have opened the log.
 func (c *cursor) phase() phase {
 	switch {
 	case c.last != nil:

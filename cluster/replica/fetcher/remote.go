@@ -21,7 +21,7 @@ type RemoteState struct {
 	Start, End int64
 	// LastEpoch is the leader epoch of offset End-1.
 	LastEpoch int32
-	// Epochs and Producers are as for engine.Log.RestartAt.
+	// Epochs and Producers are as for engine.Writer.RestartAt.
 	Epochs    []engine.EpochEntry
 	Producers []byte
 }

@@ -9,7 +9,7 @@
 // The exported methods of Log and Writer are the API of the broker, under the names of package engine. The rest of the engine gets
 // more through five types. Only this package takes a log's locks.
 //
-//	View       reads state that callers do not need, such as the segments
+//	View       what all of these share: the segments, the states, and the log's directory
 //	Cleaning   a compaction: swaps in a segment, unless the log has changed
 //	Moving     a move to another directory: stops the log briefly, and takes the copy
 //	Uploading  the object store: reads whole segments, and keeps records for a Pin

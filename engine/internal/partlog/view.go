@@ -8,8 +8,9 @@ import (
 	"kserver/engine/internal/segment"
 )
 
-// View is what the rest of the engine may see of a log, besides what every caller may. Cleaning, Moving and Uploading add what
-// one kind of background work needs, and Control what the log's owner needs. Callers outside the engine cannot make any of them.
+// View is what all of the engine may use of a log, besides what every caller may. It changes no record. Cleaning, Moving and
+// Uploading add what one kind of background work needs, and Control what the log's owner needs. Callers outside the engine cannot
+// make any of them.
 type View struct{ *Log }
 
 // ViewOf returns the View of a log.
