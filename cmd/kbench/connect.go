@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/cmd/kbench/internal/pace"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/internal/version"
 )
@@ -146,6 +148,22 @@ func (c *connection) deleteGroups(names ...string) {
 			_, _ = leave.RequestWith(ctx, c.client)
 		}
 	}
+	// A group may not be empty at once: its first rebalance lasts for group.initial.rebalance.delay.ms, even if all members leave.
+	const backoff = 100 * time.Millisecond
+	left := c.tryDeleteGroups(ctx, names)
+	for slices.ContainsFunc(slices.Collect(maps.Values(left)), isNonEmpty) && pace.SleepUntil(ctx, pace.Now()+int64(backoff)) == nil {
+		left = c.tryDeleteGroups(ctx, slices.Collect(maps.Keys(left)))
+	}
+	for _, name := range slices.Sorted(maps.Keys(left)) {
+		fmt.Fprintf(os.Stderr, "%sgroup %s: %v\n", report.LeftBehind, name, left[name])
+	}
+}
+
+func isNonEmpty(err error) bool { return errors.Is(err, kerr.NonEmptyGroup) }
+
+// tryDeleteGroups returns the error of each group that is left.
+func (c *connection) tryDeleteGroups(ctx context.Context, names []string) map[string]error {
+	left := map[string]error{}
 	deleted, err := c.admin.DeleteGroups(ctx, names...)
 	for _, name := range names {
 		response, answered := deleted[name]
@@ -153,9 +171,10 @@ func (c *connection) deleteGroups(names ...string) {
 			response.Err = err
 		}
 		if response.Err != nil && !errors.Is(response.Err, kerr.GroupIDNotFound) {
-			fmt.Fprintf(os.Stderr, "%sgroup %s: %v\n", report.LeftBehind, name, response.Err)
+			left[name] = response.Err
 		}
 	}
+	return left
 }
 
 // deleteTopics deletes temporary topics, also after an interruption. A topic that cannot be deleted does

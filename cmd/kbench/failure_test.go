@@ -11,6 +11,7 @@ import (
 	ossignal "os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -120,6 +121,30 @@ func TestPausedBrokerWithGroups(t *testing.T) {
 	err := cmd.Wait()
 	if cmd.ProcessState.ExitCode() != exitFailed || strings.Count(out.String(), "cannot delete group kbench-") != 2 {
 		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
+// A group counts as not empty until its first rebalance ends, although its members have left.
+func TestInterruptedWhileGroupsForm(t *testing.T) {
+	t.Parallel()
+	address := startForReplay(t, "group.initial.rebalance.delay.ms", "5000")
+	var out bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), executable(t), "e2e", "-b", address, "--temporary-topic", "--groups", "1", "-r", "100", "-d", "1h")
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), asKbench+"=1"), &out, &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	admin := adminOf(t, address)
+	eventually(t, "the group is forming", func() bool {
+		groups, _ := admin.DescribeGroups(t.Context())
+		return slices.ContainsFunc(groups.Sorted(), func(g kadm.DescribedGroup) bool { return len(g.Members) > 0 })
+	})
+	if err := cmd.Process.Signal(os.Interrupt); err != nil {
+		t.Fatal(err)
+	}
+	_ = cmd.Wait() // an interrupted run may fail
+	if groups, err := admin.ListGroups(t.Context()); err != nil || len(groups) > 0 {
+		t.Errorf("the groups %q are left, %v\n%s", groups.Groups(), err, &out)
 	}
 }
 

@@ -199,8 +199,10 @@ func (r *recorder) readEnds(ctx context.Context) error {
 		return fmt.Errorf("list the topics: %w", cmp.Or(detailsErr, errors.New("they were deleted")))
 	}
 	ends, err := within(ctx, r, r.admin.ListEndOffsets, present...)
-	if len(ends) == 0 {
-		return fmt.Errorf("list the end offsets: %w", err)
+	anyListed := false
+	ends.Each(func(end kadm.ListedOffset) { anyListed = anyListed || end.Err == nil })
+	if !anyListed {
+		return fmt.Errorf("list the end offsets: %w", cmp.Or(err, ends.Error(), errors.New("the cluster has returned none")))
 	}
 	for _, t := range r.topics {
 		for i := range t.partitions {

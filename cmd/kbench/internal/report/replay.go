@@ -32,9 +32,16 @@ type Shape struct {
 const (
 	// nearPercent is how far generated traffic may be from its file without a warning, and enoughBatches from when that is no chance.
 	nearPercent, enoughBatches = 15, 200
-	// UnlikeTheFile is the kind of that warning. largerBatches takes its place if the client has only joined batches. That is an effect
-	// of a slow cluster, which an application would see too.
-	UnlikeTheFile, largerBatches = "unlike the file", "larger batches"
+	// smallShare is the share of the file's records and bytes below which a line does not decide whether a run is like the file.
+	smallShare = 0.1
+)
+
+// The kinds of the warnings about generated traffic. Only the first prevents a verdict.
+const (
+	UnlikeTheFile = "unlike the file"
+	// largerBatches means that the client has only joined batches. That is an effect of a slow cluster, which an application would see too.
+	largerBatches = "larger batches"
+	smallLine     = "a small line differs"
 )
 
 // percentOf returns a shape in percent of another.
@@ -124,30 +131,40 @@ func (r *Result) WarnOfOtherTraffic() {
 	hasKind := func(kind string) func(string) bool {
 		return func(warning string) bool { return strings.HasPrefix(warning, kind) }
 	}
-	r.Warnings = slices.DeleteFunc(slices.DeleteFunc(slices.Clone(r.Warnings), hasKind(UnlikeTheFile)), hasKind(largerBatches))
-	check := func(name string, lines []Replayed, advice string) {
+	r.Warnings = slices.Clone(r.Warnings)
+	for _, kind := range []string{UnlikeTheFile, largerBatches, smallLine} {
+		r.Warnings = slices.DeleteFunc(r.Warnings, hasKind(kind))
+	}
+	check := func(name string, lines []Replayed, kind string) {
 		p, ok := Closeness(lines, r.MeasuredSeconds)
 		if !ok || !slices.ContainsFunc([]float64{p.Rate, p.Size, p.Batch, p.Ratio}, Far) {
 			return
 		}
-		kind := UnlikeTheFile
-		// Larger batches also compress better.
-		if p.Batch > 100+nearPercent && !Far(p.Rate) && !Far(p.Size) && p.Ratio >= 100-nearPercent {
+		advice := ""
+		switch {
+		case p.Batch > 100+nearPercent && !Far(p.Rate) && !Far(p.Size) && p.Ratio >= 100-nearPercent: // larger batches also compress better
 			kind, advice = largerBatches, "; batches grow while a client waits for the cluster"
+		case Far(p.Rate) || Far(p.Size):
+			advice = "; rare batches and rare sizes need a longer --duration"
 		}
 		if !slices.ContainsFunc(r.Warnings, hasKind(kind)) {
 			r.Warn("%s: %s has %s%s", kind, name, p.inPercent(), advice)
 		}
 	}
-	advice := ""
+	var records, bytes float64 // per second, by the file
+	for _, l := range r.Replay {
+		records, bytes = records+l.File.Rate, bytes+l.File.Rate*l.File.Size
+	}
 	for i, l := range r.Replay {
+		kind := UnlikeTheFile
+		if l.File.Rate < smallShare*records && l.File.Rate*l.File.Size <= smallShare*bytes {
+			kind = smallLine
+		}
 		if l.File.Rate/l.File.Batch*r.MeasuredSeconds >= enoughBatches {
-			check(l.Name, r.Replay[i:i+1], "")
-		} else {
-			advice = "; rare batches need a longer --duration"
+			check(l.Name, r.Replay[i:i+1], kind)
 		}
 	}
-	check("the sum", r.Replay, advice)
+	check("the sum", r.Replay, UnlikeTheFile)
 }
 
 func (t *rows) replay(r *Result) {

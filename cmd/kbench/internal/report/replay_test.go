@@ -20,6 +20,8 @@ func TestWarningsOfOtherTraffic(t *testing.T) {
 		"close":                      {[]Replayed{line(1900, 200)}, nil},
 		"few records":                {[]Replayed{line(1000, 100)}, []string{UnlikeTheFile}},
 		"split batches":              {[]Replayed{line(2000, 400)}, []string{UnlikeTheFile}},
+		"a small line":               {append(slices.Repeat([]Replayed{line(2000, 200)}, 10), line(1000, 100)), []string{smallLine}},
+		"a large line":               {append(slices.Repeat([]Replayed{line(2000, 200)}, 8), line(1000, 100)), []string{UnlikeTheFile}},
 		"joined batches":             {[]Replayed{line(2000, 100)}, []string{"larger batches"}},
 		"joined, and a missing line": {[]Replayed{line(2000, 100), line(0, 0)}, []string{"larger batches", UnlikeTheFile}},
 	} {
