@@ -83,7 +83,7 @@ var costOperations = []struct {
 	{"OffsetDelete", (*costRun).deleteOffsets},
 	{"DeleteRecords", func(c *costRun) { c.deleteRecords(); c.expectEmpty() }},
 	{"flush.messages off", func(c *costRun) { c.alter("flush.messages", math.MaxInt64); c.produceAll() }},
-	{"power loss without flush", func(c *costRun) { c.produceAll(); c.restart(func(m *machine) { m.die(true) }) }},
+	{"power loss without flush", func(c *costRun) { c.produceAll(); c.restart(losePower) }},
 	{"flush.messages on", func(c *costRun) { c.produceAll(); c.alter("flush.messages", 1); c.produceAll() }},
 	{"ElectLeaders", (*costRun).electPreferred},
 	{"compaction", (*costRun).compact},
@@ -148,6 +148,15 @@ func measureCosts(t *testing.T, partitions int, oneTopic bool, seed uint64) (cos
 		t.Fatalf("%d partitions, %s: %v", partitions, costOperations[len(costs)].name, r.Err)
 	}
 	return costs
+}
+
+// losePower is a power loss of the same kind in every run. The work of recovery depends on how much survives, so runs that each
+// drew their own kind could not be compared.
+func losePower(m *machine) {
+	const anySectorsSurvive = 3 // a seed of vfs.Mem.Crash
+	left := m.disk.Crash(anySectorsSurvive)
+	m.die(true)
+	m.disk = left
 }
 
 // victim is the broker that fails.
