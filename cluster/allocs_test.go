@@ -18,13 +18,14 @@ import (
 // allocations returns the allocations per request, where exchange sends n requests. It counts the
 // whole process, not only the event loops, so the client must not allocate.
 func allocations(n int, exchange func()) float64 {
-	const rounds = 200
-	for range rounds { // warm up what grows only once
+	for range 200 { // warm up what grows only once
 		exchange()
 	}
-	// Take the minimum: a request allocates in every run, background work only in some.
+	// Take the minimum: a request allocates in every run, background work only in some. The node samples its threads
+	// every second, so a run must be much shorter than that, also when each exchange waits for a busy disk.
+	const runs, rounds = 100, 20
 	least := math.Inf(1)
-	for try := 0; try < 10 && least > spareAllocations; try++ {
+	for run := 0; run < runs && least > spareAllocations; run++ {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		for range rounds {

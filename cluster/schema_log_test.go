@@ -63,9 +63,15 @@ func readSchemaLog(ctx context.Context, b *Broker, at store.Position) (keys []st
 	}
 }
 
-func wantSchemaLog(t *testing.T, b *Broker, from store.Position, want string) store.Position {
+// wantSchemaLog and appendToSchemaLog wait for a leader, as the store does. A busy machine can outlast the first connection attempt.
+func wantSchemaLog(t *testing.T, b *Broker, from store.Position, want string) (next store.Position) {
 	t.Helper()
-	keys, next, err := readSchemaLog(testContext(t), b, from)
+	var keys []string
+	var err error
+	waitFor(t, "the leader of the schemas", func() bool {
+		keys, next, err = readSchemaLog(testContext(t), b, from)
+		return !errors.Is(err, store.ErrNoLeader)
+	})
 	if got := strings.Join(keys, " "); err != nil || got != want {
 		t.Fatalf("node %d read %q, want %q: %v", b.cfg.Broker.NodeID, got, want, err)
 	}
@@ -74,7 +80,12 @@ func wantSchemaLog(t *testing.T, b *Broker, from store.Position, want string) st
 
 func appendToSchemaLog(t *testing.T, b *Broker, at store.Position, want error, records ...catalog.Record) {
 	t.Helper()
-	if err := b.schemaLog.Append(testContext(t), at, records); !errors.Is(err, want) {
+	var err error
+	waitFor(t, "the leader of the schemas", func() bool {
+		err = b.schemaLog.Append(testContext(t), at, records)
+		return errors.Is(err, want) || !errors.Is(err, store.ErrNoLeader)
+	})
+	if !errors.Is(err, want) {
 		t.Fatalf("append at %d on node %d: %v, want %v", at.Offset, b.cfg.Broker.NodeID, err, want)
 	}
 }
