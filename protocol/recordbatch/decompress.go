@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
+	"weak"
 
 	"github.com/golang/snappy"
 	"github.com/klauspost/compress/gzip"
@@ -26,7 +28,7 @@ const (
 	zstdMaxBlock = 128 << 10
 	// snappyMaxRatio bounds how much a snappy block can expand: at best, 3 bytes decode to 64.
 	snappyMaxRatio = 22
-	// snappyMaxPooled is the largest snappy block buffer that is kept.
+	// snappyMaxPooled is the largest snappy block buffer that a pooled decompressor keeps.
 	snappyMaxPooled = 1 << 20
 )
 
@@ -102,6 +104,20 @@ type snappyDecompressor struct {
 
 var snappyPool = sync.Pool{New: func() any { return new(snappyDecompressor) }}
 
+// spareBlock is the last block buffer above snappyMaxPooled. A series of large blocks reuses it, and so cannot outrun a collector
+// that is short of CPU time. The pointer is weak, so the buffer never counts as live.
+var spareBlock atomic.Pointer[weak.Pointer[[]byte]]
+
+// takeSpareBlock returns the buffer for the caller's use alone, or nil.
+func takeSpareBlock() []byte {
+	if spare := spareBlock.Swap(nil); spare != nil {
+		if block := spare.Value(); block != nil {
+			return *block
+		}
+	}
+	return nil
+}
+
 func openSnappy(payload []byte, limit int64) (decompressor, error) {
 	d := snappyPool.Get().(*snappyDecompressor)
 	d.src, d.framed, d.limit, d.unread = payload, false, limit, nil
@@ -118,6 +134,7 @@ func openSnappy(payload []byte, limit int64) (decompressor, error) {
 func (d *snappyDecompressor) release() {
 	d.src, d.unread = nil, nil
 	if cap(d.block) > snappyMaxPooled {
+		spareBlock.Store(new(weak.Make(new(d.block))))
 		d.block = nil
 	}
 	snappyPool.Put(d)
@@ -186,6 +203,9 @@ func (d *snappyDecompressor) Read(p []byte) (int, error) {
 		if size > 0 && size <= len(p) {
 			decoded, err := snappy.Decode(p, block)
 			return len(decoded), err
+		}
+		if size > max(cap(d.block), snappyMaxPooled) {
+			d.block = takeSpareBlock()
 		}
 		decoded, err := snappy.Decode(d.block[:cap(d.block)], block)
 		if err != nil {

@@ -6,9 +6,12 @@ import (
 	"io"
 	"math"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/golang/snappy"
 	"github.com/klauspost/compress/gzip"
@@ -64,6 +67,38 @@ func TestCompressedValidationAllocations(t *testing.T) {
 		if least > 0 {
 			t.Errorf("%s: %v allocations", b.name, least)
 		}
+	}
+}
+
+// Large snappy blocks share one buffer until a collection, which frees it.
+func TestLargeSnappyBlocksShareBuffer(t *testing.T) {
+	const size = 4 * snappyMaxPooled
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	open := func(value byte) *snappyDecompressor {
+		d, err := openSnappy(snappy.Encode(nil, bytes.Repeat([]byte{value}, size)), size)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		return d.(*snappyDecompressor)
+	}
+	first := open(1)
+	buffer := weak.Make(&first.block[0])
+	first.release()
+	second, third := open(2), open(3)
+	if &second.block[0] != buffer.Value() {
+		t.Error("the second block has a new buffer")
+	}
+	if bytes.Count(second.unread, []byte{2}) != size-1 || bytes.Count(third.unread, []byte{3}) != size-1 {
+		t.Error("two open blocks have overwritten each other")
+	}
+	third.release()
+	second.release()
+	runtime.GC()
+	if buffer.Value() != nil {
+		t.Error("the buffer has outlived a collection")
 	}
 }
 
