@@ -103,7 +103,8 @@ func (t *task) status() Status {
 	}
 	if t.replica.Loaded() {
 		var oldest time.Time
-		if s.LagBytes, oldest = engine.UploadsOf(t.log).Pending(end); s.LagBytes > 0 && !t.delayed.Load() {
+		s.LagBytes, oldest = engine.UploadsOf(t.log).Pending(end)
+		if s.LagBytes > 0 && !t.delayed.Load() {
 			s.Lag = max(0, min(t.now().Sub(oldest), t.now().Sub(time.Unix(0, t.complete.Load()))))
 		}
 	}

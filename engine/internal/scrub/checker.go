@@ -36,8 +36,9 @@ func (s *Scrubber) CheckLog(l *partlog.Log) {
 	if l.Load() != nil {
 		return
 	}
-	for _, seg := range partlog.ViewOf(l).SegmentList() {
-		s.CheckSegment(l, seg)
+	c, view := s.newChecker(math.MaxInt64), partlog.ViewOf(l)
+	for _, seg := range view.SegmentList() {
+		c.segment(view, seg)
 	}
 }
 

@@ -18,8 +18,6 @@ var errTooManyFiles = errors.New("the records are in more files than the logs ma
 // logPin implements partlog.Pin.
 type logPin struct{ *Pinned }
 
-func (p logPin) NeededFrom() int64 { return p.neededFrom() }
-
 func (p logPin) Detach(upTo int64) {
 	budget := p.reader.budget
 	budget.takesSpace(p.Pinned)
@@ -32,8 +30,8 @@ func (p logPin) Truncated(offset int64) {
 	}
 }
 
-// neededFrom returns the first offset that the pin needs the log to keep, or NoOffset.
-func (p *Pinned) neededFrom() int64 {
+// NeededFrom returns the first offset that the pin needs the log to keep, or NoOffset.
+func (p *Pinned) NeededFrom() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	from := p.openedTo
@@ -55,7 +53,7 @@ func (p *Pinned) openTo(upTo, maxFiles int64) error {
 	if !p.tiered || upTo > p.End { // with the gaps of compaction, only a read up to End shows that all is open
 		upTo = p.End
 	}
-	from, budget := p.neededFrom(), p.reader.budget
+	from, budget := p.NeededFrom(), p.reader.budget
 	if from >= upTo {
 		return nil
 	}
