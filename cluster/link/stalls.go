@@ -28,6 +28,22 @@ type stalls map[operations.Partition]stall
 type stall struct {
 	end   int64
 	since time.Time
+	// unreported is since when the mirror's end has been unknown, or zero. It may have grown after its last report.
+	unreported time.Time
+}
+
+// update takes a report, and returns since when the partition counts as stalled.
+func (s *stall) update(p progress, sourceEndKnown bool, now time.Time) time.Time {
+	advances := sourceEndKnown && p.End >= 0 && (p.End != s.end || p.Queued)
+	if s.since.IsZero() || advances {
+		s.end, s.since = p.End, now
+	}
+	if p.End >= 0 {
+		s.unreported = time.Time{}
+		return s.since
+	}
+	s.unreported = cmp.Or(s.unreported, now)
+	return s.unreported
 }
 
 // verdict says what to do with a snapshot.
@@ -54,19 +70,16 @@ func (all *stalls) judge(v *view, mirrors []*mirror, s *snapshot, now time.Time)
 			if p.Stopped || (err == nil && p.End >= end) {
 				continue
 			}
-			last, known := before[key]
-			advances := err == nil && p.End >= 0 && (p.End != last.end || p.Queued)
-			if !known || advances {
-				last = stall{p.End, now}
-			}
+			last := before[key]
+			since := last.update(p, err == nil, now)
 			(*all)[key] = last
 			switch {
-			case s.read.Sub(last.since) >= stallTimeout:
+			case s.read.Sub(since) >= stallTimeout:
 				if !named {
 					result.passed.fault(m.Name, "", fmt.Errorf(passedFormat, i, cause(p, err)))
 				}
 				named = true
-			case err != nil || now.Sub(last.since) >= stallTimeout:
+			case err != nil || now.Sub(since) >= stallTimeout:
 				result.retake = fmt.Errorf("they wait for partition %d of %s: %w", i, m.Name, cause(p, err))
 			default:
 				result.wait = true
