@@ -105,17 +105,17 @@ type snappyDecompressor struct {
 var snappyPool = sync.Pool{New: func() any { return new(snappyDecompressor) }}
 
 // spareBlock is the last block buffer above snappyMaxPooled. A series of large blocks reuses it, and so cannot outrun a collector
-// that is short of CPU time. The pointer is weak, so the buffer never counts as live.
+// that is short of CPU time. The pointer is weak, so a collection frees the buffer unless it is in use.
 var spareBlock atomic.Pointer[weak.Pointer[[]byte]]
 
-// takeSpareBlock returns the buffer for the caller's use alone, or nil.
-func takeSpareBlock() []byte {
+// largeBlock returns a buffer for the caller's use alone. Much smaller blocks do not take the spare, which would keep it alive.
+func largeBlock(size int) []byte {
 	if spare := spareBlock.Swap(nil); spare != nil {
-		if block := spare.Value(); block != nil {
+		if block := spare.Value(); block != nil && cap(*block) >= size && cap(*block) <= 4*size {
 			return *block
 		}
 	}
-	return nil
+	return make([]byte, size)
 }
 
 func openSnappy(payload []byte, limit int64) (decompressor, error) {
@@ -205,7 +205,7 @@ func (d *snappyDecompressor) Read(p []byte) (int, error) {
 			return len(decoded), err
 		}
 		if size > max(cap(d.block), snappyMaxPooled) {
-			d.block = takeSpareBlock()
+			d.block = largeBlock(size)
 		}
 		decoded, err := snappy.Decode(d.block[:cap(d.block)], block)
 		if err != nil {

@@ -70,24 +70,26 @@ func TestCompressedValidationAllocations(t *testing.T) {
 	}
 }
 
-// Large snappy blocks share one buffer until a collection, which frees it.
+// Large snappy blocks, also corrupt ones, share one buffer until a collection, which frees it.
 func TestLargeSnappyBlocksShareBuffer(t *testing.T) {
-	const size = 4 * snappyMaxPooled
+	const size = 8 * snappyMaxPooled
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	open := func(value byte) *snappyDecompressor {
-		d, err := openSnappy(snappy.Encode(nil, bytes.Repeat([]byte{value}, size)), size)
-		if err != nil {
-			t.Fatal(err)
+	filled := func(value byte, n int) []byte { return snappy.Encode(nil, bytes.Repeat([]byte{value}, n)) }
+	open := func(block []byte, want error) *snappyDecompressor {
+		d, err := openSnappy(block, size)
+		if err == nil {
+			_, err = d.Read(make([]byte, 1))
 		}
-		if _, err := d.Read(make([]byte, 1)); err != nil {
-			t.Fatal(err)
+		if err != want {
+			t.Fatalf("got %v, want %v", err, want)
 		}
 		return d.(*snappyDecompressor)
 	}
-	first := open(1)
+	whole := filled(1, size)
+	first := open(whole[:len(whole)-1], snappy.ErrCorrupt)
 	buffer := weak.Make(&first.block[0])
 	first.release()
-	second, third := open(2), open(3)
+	second, third := open(filled(2, size), nil), open(filled(3, size), nil)
 	if &second.block[0] != buffer.Value() {
 		t.Error("the second block has a new buffer")
 	}
@@ -99,6 +101,10 @@ func TestLargeSnappyBlocksShareBuffer(t *testing.T) {
 	runtime.GC()
 	if buffer.Value() != nil {
 		t.Error("the buffer has outlived a collection")
+	}
+	open(whole, nil).release()
+	if small := open(filled(4, snappyMaxPooled+1), nil); cap(small.block) >= size {
+		t.Error("a much smaller block keeps the buffer alive")
 	}
 }
 
