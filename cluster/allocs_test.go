@@ -22,7 +22,8 @@ func allocations(n int, exchange func()) float64 {
 		exchange()
 	}
 	// Take the minimum: a request allocates in every run, background work only in some. The node samples its threads
-	// every second, so a run must be much shorter than that, also when each exchange waits for a busy disk.
+	// every second, so a run must be much shorter than that, also when each exchange waits for a busy disk. The price is that
+	// a burst of allocations goes unnoticed if it comes less often than once in a run.
 	const runs, rounds = 100, 20
 	least := math.Inf(1)
 	for run := 0; run < runs && least > spareAllocations; run++ {
