@@ -32,7 +32,7 @@ type Shape struct {
 const (
 	// nearPercent is how far generated traffic may be from its file without a warning, and enoughBatches from when that is no chance.
 	nearPercent, enoughBatches = 15, 200
-	// smallShare is the share of the file's records and bytes below which a line does not decide whether a run is like the file.
+	// smallShare is the share of the file's records and bytes that the lines which differ must have together to prevent a verdict.
 	smallShare = 0.1
 )
 
@@ -109,13 +109,12 @@ func addReplayed(sum, other []Replayed) []Replayed {
 // DuePercent returns how much of the file's traffic was due in the measured time: of its records or of its bytes, whichever is less.
 func (r *Result) DuePercent() float64 {
 	var due Replayed
-	var bytes float64 // per second, by the file
 	for _, l := range r.Replay {
 		due.add(l)
-		bytes += l.File.Rate * l.File.Size
 	}
+	records, bytes := fileTraffic(r.Replay)
 	got := Shape{Rate: float64(due.Generated) / r.MeasuredSeconds, Size: float64(due.ValueBytes) / r.MeasuredSeconds}
-	percent := got.percentOf(Shape{Rate: due.File.Rate, Size: bytes})
+	percent := got.percentOf(Shape{Rate: records, Size: bytes})
 	if bytes == 0 { // only tombstones
 		return percent.Rate
 	}
@@ -135,36 +134,62 @@ func (r *Result) WarnOfOtherTraffic() {
 	for _, kind := range []string{UnlikeTheFile, largerBatches, smallLine} {
 		r.Warnings = slices.DeleteFunc(r.Warnings, hasKind(kind))
 	}
-	check := func(name string, lines []Replayed, kind string) {
-		p, ok := Closeness(lines, r.MeasuredSeconds)
-		if !ok || !slices.ContainsFunc([]float64{p.Rate, p.Size, p.Batch, p.Ratio}, Far) {
-			return
-		}
-		advice := ""
-		switch {
-		case p.Batch > 100+nearPercent && !Far(p.Rate) && !Far(p.Size) && p.Ratio >= 100-nearPercent: // larger batches also compress better
-			kind, advice = largerBatches, "; batches grow while a client waits for the cluster"
-		case Far(p.Rate) || Far(p.Size):
-			advice = "; rare batches and rare sizes need a longer --duration"
-		}
-		if !slices.ContainsFunc(r.Warnings, hasKind(kind)) {
-			r.Warn("%s: %s has %s%s", kind, name, p.inPercent(), advice)
+	warn := func(kind, text string) {
+		if kind != "" && !slices.ContainsFunc(r.Warnings, hasKind(kind)) {
+			r.Warn("%s: %s", kind, text)
 		}
 	}
-	var records, bytes float64 // per second, by the file
+	var unlike []Replayed
 	for _, l := range r.Replay {
-		records, bytes = records+l.File.Rate, bytes+l.File.Rate*l.File.Size
+		if l.File.Rate/l.File.Batch*r.MeasuredSeconds < enoughBatches {
+			continue
+		}
+		if kind, text := r.difference(l.Name, l); kind == UnlikeTheFile {
+			unlike = append(unlike, l)
+		} else {
+			warn(kind, text)
+		}
 	}
-	for i, l := range r.Replay {
-		kind := UnlikeTheFile
-		if l.File.Rate < smallShare*records && l.File.Rate*l.File.Size <= smallShare*bytes {
+	if len(unlike) > 0 {
+		kind, text := r.difference(unlike[0].Name, unlike[0])
+		records, bytes := fileTraffic(unlike)
+		if allRecords, allBytes := fileTraffic(r.Replay); records < smallShare*allRecords && bytes <= smallShare*allBytes {
 			kind = smallLine
 		}
-		if l.File.Rate/l.File.Batch*r.MeasuredSeconds >= enoughBatches {
-			check(l.Name, r.Replay[i:i+1], kind)
+		if len(unlike) > 1 {
+			text += fmt.Sprintf("; %d lines differ", len(unlike))
 		}
+		warn(kind, text)
 	}
-	check("the sum", r.Replay, UnlikeTheFile)
+	warn(r.difference("the sum", r.Replay...))
+}
+
+// difference says how the sum of some lines differs from the file. kind is "" if it is near.
+func (r *Result) difference(name string, lines ...Replayed) (kind, text string) {
+	p, ok := Closeness(lines, r.MeasuredSeconds)
+	if !ok || !slices.ContainsFunc([]float64{p.Rate, p.Size, p.Batch, p.Ratio}, Far) {
+		return "", ""
+	}
+	var due Replayed
+	for _, l := range lines {
+		due.add(l)
+	}
+	text = name + " has " + p.inPercent()
+	switch {
+	case p.Batch > 100+nearPercent && !Far(p.Rate) && !Far(p.Size) && p.Ratio >= 100-nearPercent: // larger batches also compress better
+		return largerBatches, text + "; batches grow while a client waits for the cluster"
+	case Far(100*float64(due.Generated)/r.MeasuredSeconds/due.File.Rate) || Far(p.Size): // not what a slow cluster has left unwritten
+		text += "; rare batches and rare sizes need a longer --duration"
+	}
+	return UnlikeTheFile, text
+}
+
+// fileTraffic returns what the lines are to send per second.
+func fileTraffic(lines []Replayed) (records, bytes float64) {
+	for _, l := range lines {
+		records, bytes = records+l.File.Rate, bytes+l.File.Rate*l.File.Size
+	}
+	return records, bytes
 }
 
 func (t *rows) replay(r *Result) {

@@ -17,13 +17,14 @@ func TestWarningsOfOtherTraffic(t *testing.T) {
 		lines []Replayed
 		want  []string
 	}{
-		"close":                      {[]Replayed{line(1900, 200)}, nil},
-		"few records":                {[]Replayed{line(1000, 100)}, []string{UnlikeTheFile}},
-		"split batches":              {[]Replayed{line(2000, 400)}, []string{UnlikeTheFile}},
-		"a small line":               {append(slices.Repeat([]Replayed{line(2000, 200)}, 10), line(1000, 100)), []string{smallLine}},
-		"a large line":               {append(slices.Repeat([]Replayed{line(2000, 200)}, 8), line(1000, 100)), []string{UnlikeTheFile}},
-		"joined batches":             {[]Replayed{line(2000, 100)}, []string{"larger batches"}},
-		"joined, and a missing line": {[]Replayed{line(2000, 100), line(0, 0)}, []string{"larger batches", UnlikeTheFile}},
+		"close":                       {[]Replayed{line(1900, 200)}, nil},
+		"few records":                 {[]Replayed{line(1000, 100)}, []string{UnlikeTheFile}},
+		"split batches":               {[]Replayed{line(2000, 400)}, []string{UnlikeTheFile}},
+		"a small line":                {append(slices.Repeat([]Replayed{line(2000, 200)}, 10), line(1000, 100)), []string{smallLine}},
+		"small lines that cancel out": {slices.Repeat([]Replayed{line(1000, 100), line(3000, 300)}, 6), []string{UnlikeTheFile}},
+		"a large line":                {append(slices.Repeat([]Replayed{line(2000, 200)}, 8), line(1000, 100)), []string{UnlikeTheFile}},
+		"joined batches":              {[]Replayed{line(2000, 100)}, []string{"larger batches"}},
+		"joined, and a missing line":  {[]Replayed{line(2000, 100), line(0, 0)}, []string{"larger batches", UnlikeTheFile}},
 	} {
 		r := &Result{Replay: tt.lines, MeasuredSeconds: 1, Warnings: []string{UnlikeTheFile + ": in one of several workers"}}
 		r.WarnOfOtherTraffic()
@@ -33,6 +34,18 @@ func TestWarningsOfOtherTraffic(t *testing.T) {
 		}
 		if !slices.Equal(kinds, tt.want) {
 			t.Errorf("%s: %q", name, r.Warnings)
+		}
+	}
+}
+
+func TestAdviceOfALongerRun(t *testing.T) {
+	for due, want := range map[int64]bool{1000: true, 2000: false} { // only the cluster is to blame if all records were due
+		l := Replayed{File: Shape{Rate: 2000, Size: 1, Batch: 10, Ratio: 1}, Records: 1000, Batches: 100, Plain: 1000, Packed: 1000}
+		l.Generated, l.ValueBytes = due, due
+		r := &Result{Replay: []Replayed{l}, MeasuredSeconds: 1}
+		r.WarnOfOtherTraffic()
+		if len(r.Warnings) != 1 || strings.Contains(r.Warnings[0], "--duration") != want {
+			t.Errorf("%d records were due: %q", due, r.Warnings)
 		}
 	}
 }
