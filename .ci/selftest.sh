@@ -74,7 +74,7 @@ commit
 echo 'false; true' >"$tmp/kill.sh"
 echo 'false' >"$tmp/lint.sh"
 echo 'echo "skipped: no node"' >"$tmp/pods.sh"
-expect 1 'test fuzz kill lint pods simulation-new' all
+expect 1 'test fuzz kill lint pods simulation-new replay' all
 mv "$tmp/kill.sh" "$tmp/race.sh"
 expect 1 'race' race
 expect 1 '!test !fuzz binary race kill lint pods clean' all

@@ -563,6 +563,12 @@ step_interop-rest() {
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part rest
 }
 
+# kbench records applications on Apache Kafka, and replays them at the same rates. Transactions fall behind on a busy machine.
+step_replay() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part replay
+}
+
 # Apache Kafka's own integration tests, from their published jars, on kserver processes.
 step_upstream() {
 	need_binary

@@ -10,6 +10,7 @@
 #   interop/run.sh --part migration-rest    the same for other releases and layouts, and with wrong steps
 #   interop/run.sh --part link              a cluster link mirrors Kafka 4.4, and real clients move to the mirrors
 #   interop/run.sh --part link-rest         links from Kafka 3.9, from 2.8 on ZooKeeper and from kserver, and Flink jobs that move
+#   interop/run.sh --part replay            kbench records and replays applications; it needs an idle machine
 #   interop/run.sh --backends io_uring,epoll all but those and tiered storage, on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
 #   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
@@ -24,7 +25,9 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The tests of groups, transactions and logins by real clients.
 clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
 # The tests that do not depend on the I/O back-end: administration, files, and clusters with brokers of Kafka.
-once='^Test(Adopt|AmongKafka|CommandsOnKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|RecordAndReplay|SecretsChange|SelfOperation|StreamsStaticMember|StreamsThroughCrashes|Tool|Upgrade)'
+once='^Test(Adopt|AmongKafka|CommandsOnKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|SecretsChange|SelfOperation|StreamsStaticMember|StreamsThroughCrashes|Tool|Upgrade)'
+# The test that compares rates, and so needs an idle machine.
+replay='^TestRecordAndReplay$'
 # The migrations from Kafka, which run alone, and the one of them that the step migration runs.
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
@@ -44,7 +47,7 @@ nodes=
 server=kserver
 select=
 parts=
-[ $# -gt 0 ] || parts='clients rest upgrade tiered migration migration-rest link link-rest'
+[ $# -gt 0 ] || parts='clients rest upgrade tiered migration migration-rest link link-rest replay'
 # Timeouts for one run: that of go test, and a longer one that the shell enforces.
 limit_seconds=900
 
@@ -55,7 +58,7 @@ while [ $# -gt 0 ]; do
 	--nodes) nodes=$2; shift 2 ;;
 	--server) server=$2; shift 2 ;;
 	--run) select=$2; shift 2 ;;
-	*) sed -n '2,17p' "$0"; exit 2 ;;
+	*) sed -n '2,18p' "$0"; exit 2 ;;
 	esac
 done
 
@@ -107,11 +110,11 @@ run() {
 
 for part in $parts; do
 	case $part in
-	clients) run io_uring io_uring '' -test.skip "$once|$tiered|$migrations|$links" ;;
+	clients) run io_uring io_uring '' -test.skip "$once|$replay|$tiered|$migrations|$links" ;;
 	rest)
 		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade|$links"
 		run buckets io_uring '' -test.run "$earlier_buckets"
-		run epoll epoll '' -test.skip "$clients|$once|$tiered|$migrations|$links"
+		run epoll epoll '' -test.skip "$clients|$once|$replay|$tiered|$migrations|$links"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
 	upgrade) run upgrade io_uring '' -test.run "$last_upgrade" ;;
@@ -120,13 +123,14 @@ for part in $parts; do
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
 	link) run link io_uring '' -test.run "$links" -test.skip "$other_links|Benchmark" ;;
 	link-rest) run link-rest epoll '' -test.run "$other_links" ;;
+	replay) run replay io_uring '' -test.run "$replay" ;;
 	*) echo "no such part: $part" >&2; exit 2 ;;
 	esac
 done
 if [ -z "$parts" ]; then
 	[ -n "$select" ] || select=${nodes:+$clients}
 	skip=
-	[ -n "$select" ] || skip="$tiered|$migrations|$links"
+	[ -n "$select" ] || skip="$replay|$tiered|$migrations|$links"
 	for backend in ${backends//,/ }; do run "$backend" "$backend" "$nodes" -test.run "$select" -test.skip "$skip"; done
 fi
 
