@@ -30,15 +30,17 @@ type stall struct {
 	since time.Time
 	// unreported is since when the mirror's end has been unknown, or zero. It may have grown after its last report.
 	unreported time.Time
+	// passed means that a snapshot has passed it. Until it grows, missing reports bring no new wait.
+	passed bool
 }
 
 // update takes a report, and returns since when the partition counts as stalled.
 func (s *stall) update(p progress, sourceEndKnown bool, now time.Time) time.Time {
 	advances := sourceEndKnown && p.End >= 0 && (p.End != s.end || p.Queued)
 	if s.since.IsZero() || advances {
-		s.end, s.since = p.End, now
+		*s = stall{end: p.End, since: now}
 	}
-	if p.End >= 0 {
+	if p.End >= 0 || s.passed {
 		s.unreported = time.Time{}
 		return s.since
 	}
@@ -72,9 +74,10 @@ func (all *stalls) judge(v *view, mirrors []*mirror, s *snapshot, now time.Time)
 			}
 			last := before[key]
 			since := last.update(p, err == nil, now)
+			last.passed = s.read.Sub(since) >= stallTimeout
 			(*all)[key] = last
 			switch {
-			case s.read.Sub(since) >= stallTimeout:
+			case last.passed:
 				if !named {
 					result.passed.fault(m.Name, "", fmt.Errorf(passedFormat, i, cause(p, err)))
 				}

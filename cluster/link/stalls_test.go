@@ -45,6 +45,7 @@ func TestStallOfAMirrorThatDoesNotReport(t *testing.T) {
 		"it never reports":      {{0, false, false}, {11, false, false}, {12, false, true}},
 		"its reports end":       {{0, true, false}, {13, false, false}, {24, false, false}, {25, false, true}},
 		"it has not grown":      {{0, true, false}, {5, false, false}, {12, true, true}},
+		"it was passed before":  {{0, true, false}, {12, true, true}, {13, false, true}, {14, true, true}},
 		"its reports end twice": {{0, true, false}, {1, false, false}, {2, true, false}, {13, false, false}},
 	} {
 		var all stalls
