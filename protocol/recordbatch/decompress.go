@@ -108,10 +108,10 @@ var snappyPool = sync.Pool{New: func() any { return new(snappyDecompressor) }}
 // that is short of CPU time. The pointer is weak, so a collection frees the buffer unless it is in use.
 var spareBlock atomic.Pointer[weak.Pointer[[]byte]]
 
-// largeBlock returns a buffer for the caller's use alone. Much smaller blocks do not take the spare, which would keep it alive.
+// largeBlock returns a buffer for the caller's use alone. It may be as large as the largest block of the series.
 func largeBlock(size int) []byte {
 	if spare := spareBlock.Swap(nil); spare != nil {
-		if block := spare.Value(); block != nil && cap(*block) >= size && cap(*block) <= 4*size {
+		if block := spare.Value(); block != nil && cap(*block) >= size {
 			return *block
 		}
 	}

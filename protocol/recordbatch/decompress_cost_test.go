@@ -70,7 +70,7 @@ func TestCompressedValidationAllocations(t *testing.T) {
 	}
 }
 
-// Large snappy blocks, also corrupt ones, share one buffer until a collection, which frees it.
+// Large snappy blocks, also corrupt ones and those of other sizes, share one buffer until a collection, which frees it.
 func TestLargeSnappyBlocksShareBuffer(t *testing.T) {
 	const size = 8 * snappyMaxPooled
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
@@ -89,6 +89,7 @@ func TestLargeSnappyBlocksShareBuffer(t *testing.T) {
 	first := open(whole[:len(whole)-1], snappy.ErrCorrupt)
 	buffer := weak.Make(&first.block[0])
 	first.release()
+	open(filled(1, snappyMaxPooled+1), nil).release()
 	second, third := open(filled(2, size), nil), open(filled(3, size), nil)
 	if &second.block[0] != buffer.Value() {
 		t.Error("the second block has a new buffer")
@@ -101,10 +102,6 @@ func TestLargeSnappyBlocksShareBuffer(t *testing.T) {
 	runtime.GC()
 	if buffer.Value() != nil {
 		t.Error("the buffer has outlived a collection")
-	}
-	open(whole, nil).release()
-	if small := open(filled(4, snappyMaxPooled+1), nil); cap(small.block) >= size {
-		t.Error("a much smaller block keeps the buffer alive")
 	}
 }
 
