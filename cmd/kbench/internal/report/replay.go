@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -124,7 +125,7 @@ func (r *Result) DuePercent() float64 {
 // Far reports whether a figure of generated traffic, in percent of the file's, is too far from it.
 func Far(percent float64) bool { return math.Abs(percent-100) > nearPercent }
 
-// WarnOfOtherTraffic names the first line that is far from the file, or else the sum if that is. It replaces the warnings of
+// WarnOfOtherTraffic names the busiest line that is far from the file, or else the sum if that is. It replaces the warnings of
 // workers, whose shares may be far although their sum is not.
 func (r *Result) WarnOfOtherTraffic() {
 	hasKind := func(kind string) func(string) bool {
@@ -151,7 +152,8 @@ func (r *Result) WarnOfOtherTraffic() {
 		}
 	}
 	if len(unlike) > 0 {
-		kind, text := r.difference(unlike[0].Name, unlike[0])
+		busiest := slices.MaxFunc(unlike, func(a, b Replayed) int { return cmp.Compare(a.File.Rate, b.File.Rate) })
+		kind, text := r.difference(busiest.Name, busiest)
 		records, bytes := fileTraffic(unlike)
 		if allRecords, allBytes := fileTraffic(r.Replay); records < smallShare*allRecords && bytes <= smallShare*allBytes {
 			kind = smallLine
@@ -167,17 +169,21 @@ func (r *Result) WarnOfOtherTraffic() {
 // difference says how the sum of some lines differs from the file. kind is "" if it is near.
 func (r *Result) difference(name string, lines ...Replayed) (kind, text string) {
 	p, ok := Closeness(lines, r.MeasuredSeconds)
-	if !ok || !slices.ContainsFunc([]float64{p.Rate, p.Size, p.Batch, p.Ratio}, Far) {
-		return "", ""
-	}
 	var due Replayed
 	for _, l := range lines {
 		due.add(l)
+	}
+	switch {
+	case !ok && due.File.Rate > 0 && r.MeasuredSeconds > 0:
+		return UnlikeTheFile, name + " has written no batch"
+	case !ok || !slices.ContainsFunc([]float64{p.Rate, p.Size, p.Batch, p.Ratio}, Far):
+		return "", ""
 	}
 	text = name + " has " + p.inPercent()
 	switch {
 	case p.Batch > 100+nearPercent && !Far(p.Rate) && !Far(p.Size) && p.Ratio >= 100-nearPercent: // larger batches also compress better
 		return largerBatches, text + "; batches grow while a client waits for the cluster"
+	case r.Overloaded: // it has not counted all records that were due
 	case Far(100*float64(due.Generated)/r.MeasuredSeconds/due.File.Rate) || Far(p.Size): // not what a slow cluster has left unwritten
 		text += "; rare batches and rare sizes need a longer --duration"
 	}

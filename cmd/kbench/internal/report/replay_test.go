@@ -22,6 +22,7 @@ func TestWarningsOfOtherTraffic(t *testing.T) {
 		"split batches":               {[]Replayed{line(2000, 400)}, []string{UnlikeTheFile}},
 		"a small line":                {append(slices.Repeat([]Replayed{line(2000, 200)}, 10), line(1000, 100)), []string{smallLine}},
 		"small lines that cancel out": {slices.Repeat([]Replayed{line(1000, 100), line(3000, 300)}, 6), []string{UnlikeTheFile}},
+		"a silent line":               {append(slices.Repeat([]Replayed{line(2000, 200)}, 8), line(0, 0)), []string{UnlikeTheFile}},
 		"a large line":                {append(slices.Repeat([]Replayed{line(2000, 200)}, 8), line(1000, 100)), []string{UnlikeTheFile}},
 		"joined batches":              {[]Replayed{line(2000, 100)}, []string{"larger batches"}},
 		"joined, and a missing line":  {[]Replayed{line(2000, 100), line(0, 0)}, []string{"larger batches", UnlikeTheFile}},
@@ -39,13 +40,16 @@ func TestWarningsOfOtherTraffic(t *testing.T) {
 }
 
 func TestAdviceOfALongerRun(t *testing.T) {
-	for due, want := range map[int64]bool{1000: true, 2000: false} { // only the cluster is to blame if all records were due
+	for _, tt := range []struct {
+		due              int64
+		overloaded, want bool
+	}{{1000, false, true}, {2000, false, false}, {1000, true, false}} { // in the last two, the cluster is to blame
 		l := Replayed{File: Shape{Rate: 2000, Size: 1, Batch: 10, Ratio: 1}, Records: 1000, Batches: 100, Plain: 1000, Packed: 1000}
-		l.Generated, l.ValueBytes = due, due
-		r := &Result{Replay: []Replayed{l}, MeasuredSeconds: 1}
+		l.Generated, l.ValueBytes = tt.due, tt.due
+		r := &Result{Replay: []Replayed{l}, MeasuredSeconds: 1, Overloaded: tt.overloaded}
 		r.WarnOfOtherTraffic()
-		if len(r.Warnings) != 1 || strings.Contains(r.Warnings[0], "--duration") != want {
-			t.Errorf("%d records were due: %q", due, r.Warnings)
+		if len(r.Warnings) != 1 || strings.Contains(r.Warnings[0], "--duration") != tt.want {
+			t.Errorf("%+v: %q", tt, r.Warnings)
 		}
 	}
 }
