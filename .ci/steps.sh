@@ -75,7 +75,9 @@ need_binary() { [ -x "$work/kserver" ] || step_binary; }
 
 need_killloop() {
 	need_binary
-	[ -x "$work/killloop" ] || go build -o "$work/killloop" ./bench/killloop
+	[ -x "$work/killloop" ] && return
+	go build -o "$work/killloop-$step" ./bench/killloop # another lane may be building it, or running it
+	mv "$work/killloop-$step" "$work/killloop"
 }
 
 # need_commands COMMAND:PACKAGE... installs the Debian packages of the commands that are missing. Without root or
