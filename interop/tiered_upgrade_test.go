@@ -85,7 +85,7 @@ func TestTieredUpgrade(t *testing.T) {
 }
 
 // testHistoryBesideRelease lets each node in turn run a release that keeps no history. As the leader of a topic, it deletes
-// the segments that only older points need. Those points must no longer be listed then.
+// the segments that only older points need. Those points must no longer be listed then. The other leaders keep their deleted records.
 func testHistoryBesideRelease(t *testing.T, old string) {
 	b := newEarlierBucket(t, suite.spec.Binary)
 	for _, node := range b.nodes {
@@ -107,8 +107,8 @@ func testHistoryBesideRelease(t *testing.T, old string) {
 		b.run("", "restore topic "+topic+" --as kept-"+topic+before.Points[len(before.Points)-1].at())
 
 		b.restart(node, old)
-		eventually(t, "the deletion of the segments", func() error {
-			if left, err := filepath.Glob(segments); err != nil || len(left) > 0 {
+		eventually(t, "the deletion of that node's segment", func() error {
+			if left, err := filepath.Glob(segments); err != nil || len(left) != len(b.nodes)-1 {
 				return fmt.Errorf("the bucket has %v: %v", left, err)
 			}
 			return nil
