@@ -37,8 +37,9 @@ other_links='^TestLink$/^(3.9|2.8|kserver)$|^TestLinkFlink$'
 # The upgrades that every change must pass.
 read -r last_release _ < <(tail -n 1 "$here/../release/releases.txt")
 last_upgrade="^TestUpgrade\$/^$last_release\$"
-# The upgrades of a bucket from the releases before the last one.
+# The upgrades of a cluster and of a bucket from the releases before the last one. Each release is built first.
 earlier_releases=$(awk '!/^#/ { print $1 }' "$here/../release/releases.txt" | sed '$d' | paste -s -d '|')
+earlier_upgrades="^TestUpgrade\$/^($earlier_releases)\$"
 earlier_buckets="^TestTieredUpgrade\$/^($earlier_releases)\$"
 # The tests that need MinIO.
 tiered='^TestTiered'
@@ -112,7 +113,8 @@ for part in $parts; do
 	case $part in
 	clients) run io_uring io_uring '' -test.skip "$once|$replay|$tiered|$migrations|$links" ;;
 	rest)
-		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade|$links"
+		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "^TestUpgrade\$|$links"
+		limit_seconds=1800 run upgrades io_uring '' -test.run "$earlier_upgrades"
 		run buckets io_uring '' -test.run "$earlier_buckets"
 		run epoll epoll '' -test.skip "$clients|$once|$replay|$tiered|$migrations|$links"
 		run dedicated epoll dedicated -test.run "$clients"
