@@ -64,10 +64,9 @@ func (s Shape) inPercent() string {
 // Closeness compares the sum of some lines, which were measured for so many seconds, with their file. It returns false if they have
 // sent nothing.
 func Closeness(lines []Replayed, seconds float64) (percent Shape, ok bool) {
-	var sent Replayed
+	sent := sumOfLines(lines)
 	var rate, bytes, batches, packed float64 // by the file
 	for _, l := range lines {
-		sent.add(l)
 		rate, bytes, batches = rate+l.File.Rate, bytes+l.File.Rate*l.File.Size, batches+l.File.Rate/l.File.Batch
 		packed += float64(l.Plain) / l.File.Ratio
 	}
@@ -95,6 +94,13 @@ func (l *Replayed) add(other Replayed) {
 	l.Generated, l.ValueBytes = l.Generated+other.Generated, l.ValueBytes+other.ValueBytes
 }
 
+func sumOfLines(lines []Replayed) (sum Replayed) {
+	for _, l := range lines {
+		sum.add(l)
+	}
+	return sum
+}
+
 // addReplayed adds the lines of another process.
 func addReplayed(sum, other []Replayed) []Replayed {
 	for _, l := range other {
@@ -109,10 +115,7 @@ func addReplayed(sum, other []Replayed) []Replayed {
 
 // DuePercent returns how much of the file's traffic was due in the measured time: of its records or of its bytes, whichever is less.
 func (r *Result) DuePercent() float64 {
-	var due Replayed
-	for _, l := range r.Replay {
-		due.add(l)
-	}
+	due := sumOfLines(r.Replay)
 	records, bytes := fileTraffic(r.Replay)
 	got := Shape{Rate: float64(due.Generated) / r.MeasuredSeconds, Size: float64(due.ValueBytes) / r.MeasuredSeconds}
 	percent := got.percentOf(Shape{Rate: records, Size: bytes})
@@ -169,10 +172,7 @@ func (r *Result) WarnOfOtherTraffic() {
 // difference says how the sum of some lines differs from the file. kind is "" if it is near.
 func (r *Result) difference(name string, lines ...Replayed) (kind, text string) {
 	p, ok := Closeness(lines, r.MeasuredSeconds)
-	var due Replayed
-	for _, l := range lines {
-		due.add(l)
-	}
+	due := sumOfLines(lines)
 	switch {
 	case !ok && due.File.Rate > 0 && r.MeasuredSeconds > 0:
 		return UnlikeTheFile, name + " has written no batch"
