@@ -14,7 +14,7 @@ import (
 // that had been stalled for stallTimeout when the snapshot was read. So the last snapshot of a source that is lost as a whole
 // never passes one: no later snapshot can be read.
 
-// stallTimeout outlasts an ordinary leader election. With a snapshot every refreshInterval, the wait ends after 15 s.
+// stallTimeout outlasts an ordinary leader election. With a snapshot every refreshInterval, the wait ends after 15 to 30 s.
 const stallTimeout = 12 * time.Second
 
 const passedFormat = "group offsets no longer wait for partition %d, so a failover may skip work whose output it lacks: %w"
