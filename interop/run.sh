@@ -43,6 +43,7 @@ earlier_upgrades="^TestUpgrade\$/^($earlier_releases)\$"
 earlier_buckets="^TestTieredUpgrade\$/^($earlier_releases)\$"
 # The tests that need MinIO.
 tiered='^TestTiered'
+history='^TestTieredHistory$'
 backends=io_uring,epoll
 nodes=
 server=kserver
@@ -120,7 +121,10 @@ for part in $parts; do
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
 	upgrade) run upgrade io_uring '' -test.run "$last_upgrade" ;;
-	tiered) run tiered io_uring '' -test.run "$tiered" -test.skip "$earlier_buckets" ;;
+	tiered)
+		run history io_uring '' -test.run "$history"
+		run tiered io_uring '' -test.run "$tiered" -test.skip "$history|$earlier_buckets"
+		;;
 	migration) run migration io_uring '' -test.run "$first_migration" ;;
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
 	link) run link io_uring '' -test.run "$links" -test.skip "$other_links|Benchmark" ;;

@@ -26,6 +26,7 @@ var historySettings = map[string]string{
 
 // TestTieredHistory keeps recovery points of three nodes under load, while records are compacted, deleted and merged, and nodes are
 // killed. It restores each listed point beside the topics, and three of them as a cluster. A ledger of the clients judges each restore.
+// On a slow machine the brokers thin out the points meanwhile, and the test follows those that stay.
 func TestTieredHistory(t *testing.T) {
 	owner := newRestoreUser(t)
 	maps.Copy(owner.settings, historySettings)
@@ -36,18 +37,19 @@ func TestTieredHistory(t *testing.T) {
 	t.Logf("%d points of %d steps", len(points), len(h.ledger.steps))
 	h.run("", "restore verify")
 	for i, point := range points {
-		h.checkCopies(point, fmt.Sprint("-", i))
+		if h.stillListed(point) {
+			h.checkCopies(point, fmt.Sprint("-", i))
+		}
 	}
 
-	rehearsed, old, older := points[len(points)*3/4], points[len(points)/2], points[0]
 	scratch := &historyRun{restoreUser: *h.as("reader"), ledger: h.ledger, listed: h.listed}
-	scratch.restoreCluster(rehearsed, " --rehearse")
+	scratch.restoreCluster(points[:len(points)*3/4+1], " --rehearse")
 	scratch.killAll()
 	h.wantPoints(points, nil)
 
 	h.lose()
-	first, kept := h.ledger, slices.IndexFunc(points, old.is)+1
-	h.ledger = h.restoreCluster(old, "")
+	first := h.ledger
+	kept := h.restoreCluster(points[:len(points)/2+1], "")
 	stop := h.ledger.write(t, addresses(h.nodes))
 	h.trim(historyPartition{historyEvents, 0})
 	h.awaitPoint()
@@ -58,7 +60,7 @@ func TestTieredHistory(t *testing.T) {
 
 	h.lose()
 	h.ledger = first
-	h.restoreCluster(older, "")
+	h.restoreCluster(points[:1], "")
 	h.awaitPoint()
 	h.wantPoints(points[:1], points[1:])
 	h.run("", "restore verify")
@@ -165,10 +167,16 @@ func (h *historyRun) awaitPoint() (point listedPoint) {
 	return point
 }
 
-// wantPoints checks which points the bucket lists.
-func (h *historyRun) wantPoints(kept, givenUp []listedPoint) {
+// stillListed reports whether the bucket has a point. Only thinning may have removed it.
+func (h *historyRun) stillListed(point listedPoint) bool {
 	h.t.Helper()
-	listed := h.list().Points
+	return slices.ContainsFunc(h.wantPoints([]listedPoint{point}, nil), point.is)
+}
+
+// wantPoints checks which points the bucket lists, and returns them.
+func (h *historyRun) wantPoints(kept, givenUp []listedPoint) (listed []listedPoint) {
+	h.t.Helper()
+	listed = h.list().Points
 	for _, point := range kept {
 		if !slices.ContainsFunc(listed, point.is) && !thinnedOut(point, listed, time.Now()) {
 			h.t.Errorf("the point of %v is no longer listed", point.Taken)
@@ -179,6 +187,7 @@ func (h *historyRun) wantPoints(kept, givenUp []listedPoint) {
 			h.t.Errorf("the point of %v is still listed", point.Taken)
 		}
 	}
+	return listed
 }
 
 // thinnedOut reports whether thinning explains that a point is not listed: after five minutes, the first point of each minute is enough.
@@ -364,6 +373,7 @@ func (h *historyRun) check(point listedPoint, state historyState, how string) in
 // checkCopies restores all topics of a point under names with a suffix.
 func (h *historyRun) checkCopies(point listedPoint, suffix string) {
 	state := newHistoryState()
+	var tiered []listedTopic
 	for _, topic := range point.Topics {
 		if !slices.Contains(historyTopics, topic.Name) {
 			continue
@@ -377,11 +387,18 @@ func (h *historyRun) checkCopies(point listedPoint, suffix string) {
 		h.run("", "restore topic "+topic.Name+" --as "+topic.Name+suffix+point.at())
 		h.read(state, topic.Name, suffix)
 		if topic.Name != historyTable {
-			h.dropDeleted(state, topic.Name, topic.Starts)
+			tiered = append(tiered, topic)
 		}
 		h.run("", "topic delete "+topic.Name+suffix)
 	}
 	offsets := h.run("", "restore offsets "+historyGroup+point.at())
+	if !h.stillListed(point) { // --at may have selected an earlier one
+		h.t.Logf("the point of %v was thinned out while it was copied", point.Taken)
+		return
+	}
+	for _, topic := range tiered {
+		h.dropDeleted(state, topic.Name, topic.Starts)
+	}
 	if _, err := fmt.Sscanf(offsets, historyOrders+",0,%d\n", &state.offset); err != nil {
 		h.t.Fatalf("%v in %q", err, offsets)
 	}
@@ -406,12 +423,16 @@ func (h *historyRun) dropDeleted(state historyState, topic string, starts []int6
 	}
 }
 
-// restoreCluster restores a point into a new cluster, and returns the ledger with which that continues.
-func (h *historyRun) restoreCluster(point listedPoint, flags string) *historyLedger {
+// restoreCluster restores the last of points into a new cluster, and continues the ledger from there. If that point has been thinned out,
+// an earlier one takes its place. It returns the number of points up to the restored one.
+func (h *historyRun) restoreCluster(points []listedPoint, flags string) (kept int) {
 	h.start()
-	report := parseRestoreReport(h.t, h.run("", "restore cluster -o json"+point.at()+flags))
-	if !report.RecoveryPoint.Equal(point.Taken) {
-		h.t.Fatalf("the cluster has returned to %v, want %v", report.RecoveryPoint, point.Taken)
+	wanted := points[len(points)-1]
+	report := parseRestoreReport(h.t, h.run("", "restore cluster -o json"+wanted.at()+flags))
+	point := listedPoint{Taken: report.RecoveryPoint}
+	kept = slices.IndexFunc(points, point.is) + 1
+	if kept == 0 || !point.is(wanted) && !thinnedOut(wanted, []listedPoint{point}, time.Now()) {
+		h.t.Fatalf("the cluster has returned to %v, want %v", point.Taken, wanted.Taken)
 	}
 	state := newHistoryState()
 	for _, topic := range historyTopics {
@@ -422,5 +443,6 @@ func (h *historyRun) restoreCluster(point listedPoint, flags string) *historyLed
 		h.t.Fatal(err)
 	}
 	state.offset = offsets[historySpine.topic][historySpine.index].At
-	return h.ledger.continuedFrom(h.check(point, state, "the cluster"+flags), state)
+	h.ledger = h.ledger.continuedFrom(h.check(points[kept-1], state, "the cluster"+flags), state)
+	return kept
 }
