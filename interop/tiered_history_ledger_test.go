@@ -75,11 +75,12 @@ func (l *historyLedger) write(t *testing.T, addr string) (stop func()) {
 		kgo.UnknownTopicRetries(-1), kgo.ProducerLinger(0)}
 	plain := newKgoAt(t, addr, options...)
 	txn := newKgoAt(t, addr, append(options, kgo.TransactionalID("writer"), kgo.TransactionTimeout(2*testTimeout))...)
-	ctx, stopping, run := testContext(t), make(chan struct{}), time.Now().UnixMilli()
+	stopping, run := make(chan struct{}), time.Now().UnixMilli()
 	var writer sync.WaitGroup
 	writer.Go(func() {
 		for tick := time.Tick(25 * time.Millisecond); ; {
 			n := len(l.steps)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			step, err := historyStep{transactional: n%4 != 3, aborted: n%4 == 1}, error(nil)
 			if records := historyRecords(n, run); step.transactional {
 				err = step.transact(ctx, txn, records)
@@ -87,6 +88,7 @@ func (l *historyLedger) write(t *testing.T, addr string) (stop func()) {
 				step.sent = time.Now()
 				err = step.produce(ctx, plain, records[:1])
 			}
+			cancel()
 			if err != nil {
 				t.Errorf("step %d: %v", n, err)
 				return
