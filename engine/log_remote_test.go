@@ -200,6 +200,21 @@ func TestLocalRetentionSealsIdleSegment(t *testing.T) {
 	}
 }
 
+// Each further segment is another upload, so a log that rolled at each check would never catch up with a slow store.
+func TestLocalRetentionSealsNothingBehindABacklog(t *testing.T) {
+	l := filledTiered(t)
+	_, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 4})
+	l.must(err)
+	l.m.Step()
+	l.UpdateHighWatermark(41)
+	for _, c := range []struct{ uploaded, activeBase int64 }{{0, 40}, {30, 40}, {40, 41}} {
+		l.evict(c.uploaded)
+		if segments := l.Segments(); segments[len(segments)-1].BaseOffset != c.activeBase {
+			t.Errorf("with %d offsets uploaded the segments are %v, want the last at %d", c.uploaded, segments, c.activeBase)
+		}
+	}
+}
+
 // TestTotalRetentionOfTieredLog checks that segments expire without an upload, but not before the
 // remote part does.
 func TestTotalRetentionOfTieredLog(t *testing.T) {

@@ -23,7 +23,8 @@ type retentionPlan struct {
 	start     int64 // the log start offset without them
 	// localEnd is the end of the segments that are past a limit, whether they are uploaded or not.
 	localEnd int64
-	// seal means that the active segment is past a local limit, and must be sealed to be uploaded.
+	// seal means that the active segment is past a local limit, and must be sealed to be uploaded. As in Kafka, that waits until the
+	// earlier segments are uploaded: a roll at each check could add segments faster than a slow store takes them.
 	seal bool
 }
 
@@ -64,7 +65,7 @@ func (r retention) plan(uploaded, upTo int64) (plan retentionPlan, err error) {
 	for plan.deletable < past && (r.segmentEnd(plan.deletable) <= uploaded || planted.Is(planted.DeletedBeforeUpload)) {
 		plan.deletable++
 	}
-	plan.seal = past == len(l.segments) && plan.deletable < past
+	plan.seal = past == len(l.segments) && plan.deletable == past-1
 	return plan, nil
 }
 
