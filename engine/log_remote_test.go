@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -200,18 +201,36 @@ func TestLocalRetentionSealsIdleSegment(t *testing.T) {
 	}
 }
 
-// Each further segment is another upload, so a log that rolled at each check would never catch up with a slow store.
-func TestLocalRetentionSealsNothingBehindABacklog(t *testing.T) {
+// withActiveRecord is filledTiered with a committed record in the active segment.
+func withActiveRecord(t *testing.T) *tieredLog {
 	l := filledTiered(t)
 	_, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 4})
 	l.must(err)
 	l.m.Step()
 	l.UpdateHighWatermark(41)
+	return l
+}
+
+// Each further segment is another upload, so a log that rolled at each check would never catch up with a slow store.
+func TestLocalRetentionSealsNothingBehindABacklog(t *testing.T) {
+	l := withActiveRecord(t)
 	for _, c := range []struct{ uploaded, activeBase int64 }{{0, 40}, {30, 40}, {40, 41}} {
 		l.evict(c.uploaded)
 		if segments := l.Segments(); segments[len(segments)-1].BaseOffset != c.activeBase {
 			t.Errorf("with %d offsets uploaded the segments are %v, want the last at %d", c.uploaded, segments, c.activeBase)
 		}
+	}
+}
+
+func TestLocalRetentionDeletesWithoutSpaceForARoll(t *testing.T) {
+	l := withActiveRecord(t)
+	l.fault.AddRule(vfs.Rule{Op: vfs.OpCreate, Glob: "*41.log", Err: syscall.ENOSPC})
+	l.SetUploaded(40)
+	if err := l.m.RunRetention(); !errors.Is(err, ErrDiskFull) {
+		t.Errorf("got %v, want ErrDiskFull", err)
+	}
+	if got := l.LocalLogStartOffset(); got != 40 {
+		t.Errorf("the local segments start at %d, want 40", got)
 	}
 }
 

@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -21,7 +22,7 @@ type retention struct{ log *Log }
 
 // apply deletes the oldest segments according to retention.ms, retention.bytes, their local
 // forms and the log start offset. Like Kafka's UnifiedLog.deleteOldSegments, it deletes only whole segments
-// below the high watermark, and rolls first if the active segment has expired too.
+// below the high watermark, and rolls if the active segment has expired too.
 func (r retention) apply() error {
 	l := r.log
 	if err := r.forgetRemote(); err != nil {
@@ -30,12 +31,18 @@ func (r retention) apply() error {
 	l.appendMu.Lock()
 	plan, err := r.plan(l.tier.uploaded(), NoOffset)
 	l.appendMu.Unlock()
-	if err == nil && plan.seal {
-		err = l.Seal()
+	if err == nil && plan.deletable > 0 {
+		err = r.deletePlanned(plan)
 	}
-	if err != nil || plan.deletable == 0 {
-		return err
+	if plan.seal { // after the deletion, which may have to free the space for it
+		err = cmp.Or(err, l.Seal())
 	}
+	return err
+}
+
+// deletePlanned deletes the segments of a plan, as far as they may still go.
+func (r retention) deletePlanned(plan retentionPlan) error {
+	l := r.log
 	l.pins().detach(plan.end)
 	defer l.stay()()
 	resume, err := l.suspendJournal()
