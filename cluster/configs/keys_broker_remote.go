@@ -16,7 +16,7 @@ var remoteKeys = []*Def{
 	own(Long, "remote.log.upload.max.delay.ms", "900000", atLeast(-1),
 		"Age at which records of a tiered topic are uploaded even if their segment is not full, in milliseconds. If it is shorter than "+
 			"remote.log.backup.interval.ms, it is also the time between recovery points. "+
-			"-1 means that only segment.bytes and segment.ms roll segments; recovery points upload without a roll."),
+			"-1 means no limit: segments roll by segment.bytes, segment.ms and retention, and recovery points upload without a roll."),
 	own(Long, "remote.log.delete.grace.ms", "86400000", atLeast(0),
 		"Time for which the objects of a deleted topic stay in the store, so that kserver restore can bring the topic back, in milliseconds."),
 	own(Long, "remote.log.backup.interval.ms", "300000", atLeast(1),
