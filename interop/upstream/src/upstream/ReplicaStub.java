@@ -6,6 +6,9 @@ import java.nio.file.Files;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import kafka.cluster.Partition;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
@@ -50,12 +53,8 @@ final class ReplicaStub {
     }
 
     /** Returns null if no log directory of the node has the partition. */
-    UnifiedLog log() {
-        File directory = node.config.logDirs().stream()
-            .map(logDir -> new File(logDir, topicPartition.toString()).getAbsoluteFile())
-            .filter(File::isDirectory)
-            .findFirst()
-            .orElse(null);
+    UnifiedLog log() throws Exception {
+        File directory = directory();
         if (directory == null) {
             return null;
         }
@@ -71,6 +70,27 @@ final class ReplicaStub {
             case "highWatermark" -> isLeader() ? highWatermark() : Stubs.UNSUPPORTED;
             default -> Stubs.UNSUPPORTED;
         });
+    }
+
+    /** A move renames the old directory before the new one, so in between the partition has only a future directory. */
+    private File directory() throws Exception {
+        String name = Pattern.quote(topicPartition.toString());
+        AtomicReference<File> found = new AtomicReference<>();
+        Wait.until("the end of a move", () -> {
+            boolean moving = findDirectory(name + "\\.\\w+-future") != null;
+            found.set(findDirectory(name));
+            return found.get() != null || !moving;
+        });
+        return found.get();
+    }
+
+    private File findDirectory(String pattern) {
+        return node.config.logDirs().stream()
+            .flatMap(logDir -> Stream.ofNullable(new File(logDir).getAbsoluteFile().listFiles()))
+            .flatMap(Stream::of)
+            .filter(file -> file.getName().matches(pattern) && file.isDirectory())
+            .findFirst()
+            .orElse(null);
     }
 
     /** Waits until the log is compacted up to an offset. Returns true, as LogCleaner does, or throws. */

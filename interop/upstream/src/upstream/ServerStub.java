@@ -153,7 +153,7 @@ public final class ServerStub implements Stubs.Answers {
     }
 
     /** The arguments are a partition and, optionally, isFuture. */
-    private UnifiedLog log(Object[] args) {
+    private UnifiedLog log(Object[] args) throws Exception {
         if (args.length > 1 && (boolean) args[1]) {
             throw Stubs.unsupported(node, "a future log");
         }
