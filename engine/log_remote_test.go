@@ -222,15 +222,30 @@ func TestLocalRetentionSealsNothingBehindABacklog(t *testing.T) {
 	}
 }
 
-func TestLocalRetentionDeletesWithoutSpaceForARoll(t *testing.T) {
-	l := withActiveRecord(t)
-	l.fault.AddRule(vfs.Rule{Op: vfs.OpCreate, Glob: "*41.log", Err: syscall.ENOSPC})
-	l.SetUploaded(40)
-	if err := l.m.RunRetention(); !errors.Is(err, ErrDiskFull) {
-		t.Errorf("got %v, want ErrDiskFull", err)
-	}
-	if got := l.LocalLogStartOffset(); got != 40 {
-		t.Errorf("the local segments start at %d, want 40", got)
+func TestRetentionDeletesWithoutSpaceForARoll(t *testing.T) {
+	for name, c := range map[string]struct {
+		uploaded, retentionBytes int64
+		full, after              string // the start and the local start, before and after there is space again
+	}{
+		"sealed segments uploaded": {40, -1, "0 40", "0 40"},
+		"all segments uploaded":    {41, -1, "0 40", "0 41"},
+		"all segments expired":     {0, 0, "40 40", "41 41"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, cfg := withActiveRecord(t), tieredConfig()
+			starts := func() string { return fmt.Sprint(l.LogStartOffset(), l.LocalLogStartOffset()) }
+			cfg.RetentionBytes = c.retentionBytes
+			l.SetConfig(cfg)
+			l.fault.AddRule(vfs.Rule{Op: vfs.OpCreate, Glob: "*41.log", Count: 1, Err: syscall.ENOSPC})
+			l.SetUploaded(c.uploaded)
+			if err := l.m.RunRetention(); !errors.Is(err, ErrDiskFull) || starts() != c.full {
+				t.Errorf("got %s and %v, want %s and ErrDiskFull", starts(), err, c.full)
+			}
+			l.evict(c.uploaded)
+			if segments := l.Segments(); starts() != c.after || segments[len(segments)-1].BaseOffset != 41 {
+				t.Errorf("with space, got %s and %+v, want %s and a roll", starts(), segments, c.after)
+			}
+		})
 	}
 }
 
@@ -480,23 +495,31 @@ func TestUndoneRepairKeepsRemotePart(t *testing.T) {
 // TestUnsyncedLogKeepsUploadedRecords: the remote segment ends at offset 15, and the deleted local one at 10.
 // A leader whose log ended in between could neither keep that remote segment nor upload its records again.
 func TestUnsyncedLogKeepsUploadedRecords(t *testing.T) {
-	l, cfg := openTiered(t, vfs.NewMem()), tieredConfig()
-	cfg.FlushMessages, cfg.LocalRetentionBytes = 1000, 1
-	for offset := range 15 {
-		appendBatch(t, l.Log, batchSpec{})
-		if offset == 9 {
-			l.must(l.Seal())
-			l.m.Step()
-			l.SetConfig(cfg)
-		}
-	}
-	l.UpdateHighWatermark(15)
-	l.evict(15)
-	for seed := range uint64(20) {
-		after := openTiered(t, l.mem.Crash(seed))
-		if start, end := after.LocalLogStartOffset(), after.LogEndOffset(); start != 10 || end != 15 {
-			t.Fatalf("seed %d: the local offsets are %d to %d, want 10 to 15", seed, start, end)
-		}
+	for name, localBytes := range map[string]int64{"the active segment stays": 1, "its roll fails": 0} {
+		t.Run(name, func(t *testing.T) {
+			l, cfg := openTiered(t, vfs.NewMem()), tieredConfig()
+			cfg.FlushMessages, cfg.LocalRetentionBytes = 1000, localBytes
+			for offset := range 15 {
+				appendBatch(t, l.Log, batchSpec{})
+				if offset == 9 {
+					l.must(l.Seal())
+					l.m.Step()
+					l.SetConfig(cfg)
+				}
+			}
+			l.UpdateHighWatermark(15)
+			l.SetUploaded(15)
+			l.fault.AddRule(vfs.Rule{Op: vfs.OpCreate, Glob: "*15.log", Err: syscall.ENOSPC})
+			if err := l.m.RunRetention(); errors.Is(err, ErrDiskFull) != (localBytes == 0) {
+				t.Fatal(err)
+			}
+			for seed := range uint64(20) {
+				after := openTiered(t, l.mem.Crash(seed))
+				if start, end := after.LocalLogStartOffset(), after.LogEndOffset(); start != 10 || end != 15 {
+					t.Fatalf("seed %d: the local offsets are %d to %d, want 10 to 15", seed, start, end)
+				}
+			}
+		})
 	}
 }
 

@@ -34,7 +34,7 @@ func (r retention) apply() error {
 	if err == nil && plan.deletable > 0 {
 		err = r.deletePlanned(plan)
 	}
-	if plan.seal { // after the deletion, which may have to free the space for it
+	if plan.seal { // last, so that a full disk does not prevent the deletion
 		err = cmp.Or(err, l.Seal())
 	}
 	return err
@@ -73,7 +73,7 @@ func (r retention) deletePlanned(plan retentionPlan) error {
 func (r retention) syncKept(n int, uploaded int64) error {
 	l := r.log
 	l.viewMu.Lock()
-	kept := slices.Clone(l.segments[min(n, len(l.segments)):])
+	kept := slices.Clone(l.segments[min(n, len(l.segments)-1):]) // the active segment outlives the others
 	kept = slices.DeleteFunc(kept, func(s *segment.Segment) bool { return s.Base >= uploaded || s.Durable() })
 	l.viewMu.Unlock()
 	for _, s := range kept {
@@ -85,7 +85,8 @@ func (r retention) syncKept(n int, uploaded int64) error {
 }
 
 // deleteOldest removes the first segment if it may go, and returns how many it has removed. A tiered log loses all such segments
-// at once, because one write of its remote part commits that.
+// at once, because one write of its remote part commits that. Only the active segment goes by itself: it needs a roll, which a full
+// disk may prevent.
 //
 // The entry of the next segment must be durable first, or a crash could leave no segment, and so must the previous deletion.
 // That sync takes a second on a busy device, so it runs without appendMu. Only the syncs after a roll, and the further ones
@@ -105,10 +106,11 @@ func (r retention) deleteOldest(uploaded int64) (n int, _ error) {
 	if err != nil || plan.deletable == 0 {
 		return 0, err
 	}
-	n, start := plan.deletable, plan.start
-	if !l.cfg.Load().Tiered && l.tier.remote() == nil {
-		n, start = 1, max(l.logStart.Load(), r.segmentEnd(0))
+	n = 1
+	if l.cfg.Load().Tiered || l.tier.remote() != nil {
+		n = max(1, min(plan.deletable, len(l.segments)-1))
 	}
+	start := max(l.logStart.Load(), min(plan.start, r.segmentEnd(n-1)))
 	if n == len(l.segments) {
 		if err := l.roll(l.logEnd.Load()); err != nil {
 			return 0, r.failed(err)
