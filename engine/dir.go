@@ -125,7 +125,7 @@ func (d *logDir) start() {
 	d.Committer.Start()
 	d.Recoverer.Start(d.m.cfg.RecoveryThreads)
 	var makeRoom func()
-	if d == d.m.metadataDir() {
+	if d == d.m.metadataDir() { // only the metadata log is worth the indexes
 		makeRoom = d.makeRoom
 	}
 	d.Start(makeRoom)

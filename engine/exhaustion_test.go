@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
@@ -165,6 +166,32 @@ func TestFullDiskMakesRoomForMetadata(t *testing.T) {
 		}
 		_ = m.Close() // the disk is still full
 	}
+}
+
+// Reads are slow without indexes, so a disk without the metadata log gives up only its ballast.
+func TestFullDataDiskKeepsItsIndexes(t *testing.T) {
+	mem, clock := vfs.NewMem(), newManualClock()
+	mem.SetCapacity(8 << 20)
+	m := openManager(t, Config{
+		FS: allocatingMem{mem}, MetadataDir: "/metadata", Clock: clock, Stepped: true, DiskReserveBytes: 2 << 20, JournalBytes: -1,
+	})
+	logCfg := DefaultLogConfig()
+	logCfg.IndexIntervalBytes = 0
+	l := create(t, m, testTP, logCfg)
+	for range 1000 {
+		appendBatch(t, l, batchSpec{})
+	}
+	for i, want := range []bool{true, false, false} {
+		clock.Advance(disk.SpaceCheckInterval)
+		m.Step()
+		if _, err := mem.Stat(filepath.Join(l.Dir(), disk.BallastFile)); (err == nil) != want || indexEntries(t, activeSegment(l)) == 0 {
+			t.Errorf("check %d: the ballast: %v; %d index entries", i, err, indexEntries(t, activeSegment(l)))
+		}
+		if err := vfs.WriteFile(mem, fmt.Sprint("/other", i), make([]byte, 8<<20)); !vfs.IsDiskFull(err) {
+			t.Fatal(err)
+		}
+	}
+	_ = m.Close() // the disk is still full
 }
 
 // Renaming a directory can need space.

@@ -354,6 +354,16 @@ func TestTieredLogSurvivesCrashes(t *testing.T) {
 			func(l *tieredLog) error { l.SetUploaded(40); return l.m.RunRetention() },
 			[]string{before, "0 40 40 " + allEpochs + " []"},
 		},
+		"local retention of the active segment": {
+			func(l *tieredLog) error {
+				_, err := l.AppendAsLeader(batchSpec{}.build(l.t), AppendOptions{LeaderEpoch: 4})
+				l.m.Step()
+				l.UpdateHighWatermark(41)
+				l.SetUploaded(41)
+				return errors.Join(err, l.m.RunRetention())
+			},
+			[]string{before, "0 10 41 " + allEpochs + " []", "0 40 41 " + allEpochs + " []", "0 41 41 " + allEpochs + " []"},
+		},
 		"truncation": {func(l *tieredLog) error { return l.TruncateTo(10) }, prefixes},
 		"full truncation": {
 			func(l *tieredLog) error { return l.TruncateFullyAndStartAt(3) },

@@ -16,11 +16,12 @@ import (
 )
 
 // aloneOn starts a single node on a new file system, and returns a function that writes to all partitions of a topic.
-func aloneOn(t *testing.T, mib int64, mkfs string) (p *process, cl *kgo.Client, write func(bytes int) error) {
+func aloneOn(t *testing.T, mib int64, mkfs string, args ...string) (p *process, cl *kgo.Client, write func(bytes int) error) {
 	const partitions = 8
 	dir := mountDisk(t, mib, mkfs, "-q")
 	p = processesOf(t, testkit.AllCombined(1))[0]
 	p.dir, p.args[slices.Index(p.args, "--log.dirs")+1] = dir, dir
+	p.args = append(p.args, args...)
 	startAll(p)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(p.address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordRetries(5), kgo.MetadataMinAge(200*time.Millisecond))
@@ -40,6 +41,15 @@ func aloneOn(t *testing.T, mib int64, mkfs string) (p *process, cl *kgo.Client, 
 	}
 }
 
+// fillDisk takes all free space beside a log directory, as another program might.
+func fillDisk(dir string) {
+	for i := range 3 { // a sync frees what was reserved
+		filler := fmt.Sprint("of=", filepath.Dir(dir), "/filler", i)
+		_ = exec.Command("dd", "if=/dev/zero", filler, "bs=64K", "conv=fsync").Run() // it ends with an error
+		_ = exec.Command("sync", "-f", dir).Run()
+	}
+}
+
 // The space that XFS preallocates behind growing files counts as free, and the reserve still holds.
 func TestSmallDiskWithXFS(t *testing.T) {
 	p, _, write := aloneOn(t, 1024, "mkfs.xfs")
@@ -55,6 +65,31 @@ func TestSmallDiskWithXFS(t *testing.T) {
 	}
 }
 
+// A full XFS refuses even an empty file, and local retention needs one.
+func TestSmallDiskFreesUploadedSegments(t *testing.T) {
+	p, cl, write := aloneOn(t, 320, "mkfs.xfs", "--metadata.log.dir", t.TempDir(), "--remote.log.storage.url", "file://"+t.TempDir(),
+		"--log.retention.check.interval.ms", "1000", "--remote.log.manager.task.interval.ms", "1000", "--log.segment.bytes", "1048576")
+	set := func(name, value string) {
+		done, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, "t")
+		if err != nil || done[0].Err != nil {
+			t.Fatal(done, err)
+		}
+	}
+	set("remote.storage.enable", "true")
+	for range 3 {
+		if err := write(4 << 20); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testkit.Slow.Eventually(t, "the ballast", func() error {
+		_, err := os.Stat(filepath.Join(p.dir, "kserver-ballast"))
+		return err
+	})
+	fillDisk(p.dir)
+	set("local.retention.ms", "1")
+	p.logs("deleted old segments", 8)
+}
+
 // Another program fills a copy-on-write file system while records are in the journal, and the node is killed.
 func TestSmallDiskWithBtrfs(t *testing.T) {
 	const rounds = 200
@@ -68,11 +103,7 @@ func TestSmallDiskWithBtrfs(t *testing.T) {
 	if err := os.Remove(filepath.Join(p.dir, "kserver-ballast")); err != nil { // as the node would have
 		t.Fatal(err)
 	}
-	for i := range 3 { // a sync frees what was reserved
-		filler := fmt.Sprint("of=", filepath.Dir(p.dir), "/filler", i)
-		_ = exec.Command("dd", "if=/dev/zero", filler, "bs=64K", "conv=fsync").Run() // it ends with an error
-		_ = exec.Command("sync", "-f", p.dir).Run()
-	}
+	fillDisk(p.dir)
 	startAll(p)
 	p.logs("replayed the commit journal", 1)
 	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), "t")

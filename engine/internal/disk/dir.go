@@ -61,15 +61,13 @@ func New(env *Env, path string, onFail func()) *Dir {
 }
 
 // Start starts the removal of files and the checks of the free space. They have a janitor of their own, so that freeing space
-// never queues behind other work. With makeRoom, the directory keeps a ballast; see TendBallast.
+// never queues behind other work. makeRoom is that of TendBallast.
 func (d *Dir) Start(makeRoom func()) {
 	d.remover.janitor.Every(SpaceCheckInterval, func() {
 		if d.Offline() != nil {
 			return
 		}
-		if makeRoom != nil {
-			d.TendBallast(makeRoom)
-		}
+		d.TendBallast(makeRoom)
 		d.CheckSpace()
 	})
 	d.remover.janitor.Start()

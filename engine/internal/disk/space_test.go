@@ -68,7 +68,10 @@ func TestBallastIsDeletedFirstOnAFullDisk(t *testing.T) {
 	for i, want := range []struct {
 		free              int64
 		ballast, madeRoom bool
-	}{{2 * reserve, true, false}, {minFreeBytes, true, false}, {0, false, false}, {0, false, true}, {reserve, false, false}} {
+	}{
+		{2 * reserve, true, false}, {ballastFloor, true, false}, {0, false, false}, {0, false, true}, {reserve, false, false},
+		{2 * reserve, true, false}, {minFreeBytes, false, false}, {minFreeBytes, false, false},
+	} {
 		fsys.free = want.free
 		madeRoom := false
 		d.TendBallast(func() { madeRoom = true })

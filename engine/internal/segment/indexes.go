@@ -236,8 +236,8 @@ func (s *Segment) dropIndexes() error {
 	return nil
 }
 
-// DiscardIndexes frees the space of the offset and time indexes. Reads then scan the batch headers, until a restart rebuilds
-// the indexes. Only the writer may call it.
+// DiscardIndexes frees the space of the offset and time indexes. Reads of the present batches then scan their headers. A restart
+// rebuilds the indexes, unless later batches have added entries. Only the writer may call it.
 func (s *Segment) DiscardIndexes() error {
 	if s.Size() == 0 {
 		return nil
