@@ -36,7 +36,7 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.TaskTwice:          10,
 	planted.AbortsNotUploaded:  3,
 	planted.ChunkTrusted:       3,
-	planted.PointSplitsCommit:  8,
+	planted.PointSplitsCommit:  10,
 
 	planted.MirrorOffsetsEarly:     11,
 	planted.MirrorMissesTombstones: 47,
