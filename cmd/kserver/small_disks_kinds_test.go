@@ -1,11 +1,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -85,9 +87,19 @@ func TestSmallDiskFreesUploadedSegments(t *testing.T) {
 		_, err := os.Stat(filepath.Join(p.dir, "kserver-ballast"))
 		return err
 	})
+	pause := p.running.Signal(syscall.SIGSTOP) // or the filler might get the ballast's space too
 	fillDisk(p.dir)
+	if err := errors.Join(pause, p.running.Signal(syscall.SIGCONT)); err != nil {
+		t.Fatal(err)
+	}
 	set("local.retention.ms", "1")
-	p.logs("deleted old segments", 8)
+	testkit.Slow.Eventually(t, "the deletion of each partition's first segment", func() error {
+		if left, err := filepath.Glob(filepath.Join(p.dir, "t-*", "00000000000000000000.log")); err != nil || len(left) > 0 {
+			return fmt.Errorf("%v, %v", left, err)
+		}
+		return nil
+	})
+	p.logs("deleting the ballast file", 1)
 }
 
 // Another program fills a copy-on-write file system while records are in the journal, and the node is killed.

@@ -19,8 +19,8 @@ const (
 	minFreeBytes = 64 << 10
 )
 
-// TendBallast creates the ballast while there is space, and frees space when there is none. Without a ballast, it calls
-// makeRoom for that, unless it is nil. Calls must not overlap.
+// TendBallast creates the ballast while there is space, and frees space when there is almost none. Without a ballast,
+// it calls makeRoom for that, unless it is nil. Calls must not overlap.
 func (d *Dir) TendBallast(makeRoom func()) {
 	free, reserve := d.FreeSpace()
 	path := filepath.Join(d.Path, BallastFile)

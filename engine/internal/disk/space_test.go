@@ -62,6 +62,14 @@ func TestSpaceIsMeasuredAgain(t *testing.T) {
 	}
 }
 
+func TestBallastIsNotCreatedOnlyToBeDeleted(t *testing.T) {
+	d, fsys := sizedDir(t, ballastFloor, ballastFloor/2)
+	d.TendBallast(nil)
+	if _, err := fsys.Stat("/" + BallastFile); !vfs.IsNotExist(err) {
+		t.Errorf("the ballast: %v, want none", err)
+	}
+}
+
 func TestBallastIsDeletedFirstOnAFullDisk(t *testing.T) {
 	const reserve = 1 << 20
 	d, fsys := sizedDir(t, 0, reserve)
