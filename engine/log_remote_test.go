@@ -505,10 +505,13 @@ func TestUndoneRepairKeepsRemotePart(t *testing.T) {
 // TestUnsyncedLogKeepsUploadedRecords: the remote segment ends at offset 15, and the deleted local one at 10.
 // A leader whose log ended in between could neither keep that remote segment nor upload its records again.
 func TestUnsyncedLogKeepsUploadedRecords(t *testing.T) {
-	for name, localBytes := range map[string]int64{"the active segment stays": 1, "its roll fails": 0} {
+	for name, c := range map[string]struct {
+		localBytes int64
+		want       error
+	}{"the active segment stays": {1, nil}, "its roll fails": {0, ErrDiskFull}} {
 		t.Run(name, func(t *testing.T) {
 			l, cfg := openTiered(t, vfs.NewMem()), tieredConfig()
-			cfg.FlushMessages, cfg.LocalRetentionBytes = 1000, localBytes
+			cfg.FlushMessages, cfg.LocalRetentionBytes = 1000, c.localBytes
 			for offset := range 15 {
 				appendBatch(t, l.Log, batchSpec{})
 				if offset == 9 {
@@ -520,8 +523,8 @@ func TestUnsyncedLogKeepsUploadedRecords(t *testing.T) {
 			l.UpdateHighWatermark(15)
 			l.SetUploaded(15)
 			l.fault.AddRule(vfs.Rule{Op: vfs.OpCreate, Glob: "*15.log", Err: syscall.ENOSPC})
-			if err := l.m.RunRetention(); errors.Is(err, ErrDiskFull) != (localBytes == 0) {
-				t.Fatal(err)
+			if err := l.m.RunRetention(); !errors.Is(err, c.want) {
+				t.Fatalf("got %v, want %v", err, c.want)
 			}
 			for seed := range uint64(20) {
 				after := openTiered(t, l.mem.Crash(seed))
