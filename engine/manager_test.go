@@ -391,6 +391,46 @@ func TestProducersExpire(t *testing.T) {
 	appendBatch(t, l, batchSpec{pid: 1, seq: 77, ts: clock.Now().UnixMilli()}) // unknown again: any sequence
 }
 
+// A backfill has old timestamps, and a wrong clock has future ones. Neither decides how long a retry is recognized.
+func TestProducersExpireByTheBrokersTime(t *testing.T) {
+	for _, event := range []string{"nothing", "restart", "crash", "truncation"} {
+		t.Run(event, func(t *testing.T) {
+			clock, mem := newManualClock(), vfs.NewMem()
+			mem.SetClock(clock.Now)
+			m := openManager(t, Config{FS: mem, Clock: clock})
+			defer func() { m.Close() }()
+			cfg := testLogConfig()
+			cfg.RetentionMs = -1
+			l := create(t, m, testTP, cfg)
+			appendBatch(t, l, batchSpec{pid: 1, ts: clock.Now().Add(-48 * time.Hour).UnixMilli()})
+			appendBatch(t, l, batchSpec{pid: 2, ts: clock.Now().Add(50 * time.Minute).UnixMilli()})
+			last := appendBatch(t, l, batchSpec{})
+			switch event {
+			case "truncation":
+				if err := l.TruncateTo(last.FirstOffset); err != nil {
+					t.Fatal(err)
+				}
+			case "restart", "crash":
+				waitDurable(t, l, last.LastOffset+1)
+				if event == "crash" {
+					mem = mem.Crash(0)
+				}
+				m.Close()
+				m = openManager(t, Config{FS: mem, Clock: clock})
+				l = create(t, m, testTP, cfg)
+			}
+			for _, want := range []int{2, 2, 0} { // after 0, 12 and 24 hours
+				_ = l.Load()
+				m.dirs[0].expireProducers()
+				if p := l.Producers(); len(p) != want {
+					t.Fatalf("at %v: %+v, want %d producers", clock.Now(), p, want)
+				}
+				clock.Advance(12*time.Hour + time.Minute)
+			}
+		})
+	}
+}
+
 func TestRelaxedLogIsFlushedByCountAndTime(t *testing.T) {
 	m := openManager(t, Config{Dirs: []string{t.TempDir()}, Clock: clock.System})
 	cfg := testLogConfig()

@@ -29,9 +29,9 @@ func (b Batch) firstSeq() int32 { return recordbatch.AddSequence(b.lastSeq, -b.o
 
 // entry is the state of one producer id. Kafka's ProducerStateEntry.
 type entry struct {
-	lastTimestamp int64 // of the last batch (ms); decides when the producer expires
-	// lastActive (ms) decides which producer is evicted first. It is lastTimestamp, which the client chooses,
-	// unless the batch was appended since the log was loaded.
+	lastTimestamp int64 // of the last batch (ms); the client chooses it
+	// lastActive (ms) is the broker's time of the last append, by which producers expire and are evicted. No snapshot
+	// has it: see EstimateActivity.
 	lastActive     int64
 	txnFirstOffset int64 // of the open transaction, -1 none
 	// markedOffset is where the transaction of the last marker began, or that marker's offset if it ended none. A snapshot lacks
@@ -79,6 +79,7 @@ func (e *entry) addBatch(b Batch) {
 	e.n = min(e.n+1, cachedBatches)
 }
 
+// setTimestamp also takes the timestamp for the time of the append, until Touch or EstimateActivity knows better.
 func (e *entry) setTimestamp(ms int64) { e.lastTimestamp, e.lastActive = ms, max(ms, 0) }
 
 func (e *entry) setEpoch(epoch int16) {
@@ -215,6 +216,17 @@ func (p *State) Touch(producerID, now int64) {
 	}
 }
 
+// EstimateActivity takes the place of Touch for a state that was read from a snapshot or replayed. writtenAt returns
+// the latest time (ms) at which the batch with an offset may have been appended.
+func (p *State) EstimateActivity(now int64, writtenAt func(offset int64) int64) {
+	for _, e := range p.entries.all() {
+		if e.n > 0 { // the timestamp still counts: a marker has a broker's time, and a crash may set a file's time back
+			e.lastActive = max(e.lastActive, writtenAt(e.newest.LastOffset))
+		}
+		e.lastActive = min(e.lastActive, now)
+	}
+}
+
 func (p *State) getOrAdd(id int64) *entry {
 	e := p.entries.get(id)
 	if e == nil {
@@ -301,7 +313,7 @@ func (p *State) FirstOpenOffset() int64 {
 // transaction, and the guards that are as old. Kafka's removeExpiredProducers.
 func (p *State) Expire(before int64) {
 	for id, e := range p.entries.all() {
-		if e.txnFirstOffset < 0 && e.lastTimestamp < before {
+		if e.txnFirstOffset < 0 && e.lastActive < before {
 			p.entries.remove(id)
 		}
 	}

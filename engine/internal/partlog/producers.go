@@ -66,7 +66,24 @@ func (l *Log) rebuildProducers(snapshots []int64, start, end int64) error {
 		return apply(f, at, h)
 	})
 	p.EndReplay(end)
+	l.estimateActivity()
 	return err
+}
+
+// estimateActivity dates each producer by the last write to the segment that has its last batch. If that segment is gone,
+// the oldest one stands in. So a producer may expire late, but never early. appendMu is held.
+func (l *Log) estimateActivity() {
+	now, lastWrites := l.env.NowMs(), map[int]int64{}
+	l.producers.EstimateActivity(now, func(offset int64) int64 {
+		i := segment.IndexOf(l.segments, offset)
+		if _, known := lastWrites[i]; !known {
+			lastWrites[i] = now
+			if at, err := l.segments[i].LastWrite(); err == nil {
+				lastWrites[i] = at.UnixMilli()
+			}
+		}
+		return lastWrites[i]
+	})
 }
 
 // applyTo returns a visitor for eachBatch that applies the batches to p.

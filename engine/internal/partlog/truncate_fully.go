@@ -185,6 +185,7 @@ func (r restart) restoreProducers() error {
 	if err := l.producers.Restore(r.remote.Producers, r.offset); err != nil || l.producers.Len() == 0 {
 		return err
 	}
+	l.estimateActivity()
 	if err := l.snapshot(); disk.IsFailure(err) {
 		return err
 	}
