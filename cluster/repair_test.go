@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -114,23 +115,26 @@ func TestFlippedBytesAreRepaired(t *testing.T) {
 	}
 }
 
-// TestConsumerRevealsDamage: a consumer that retries a corrupt batch gets the record after the repair.
+// TestConsumerRevealsDamage: a consumer that checks no checksums gets the right records from another replica, and the leader is repaired.
 func TestConsumerRevealsDamage(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t)
 	nodes := startNodes(t, 3, "log.scrub.interval.ms", "-1", "auto.leader.rebalance.enable", "false")
-	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"))
+	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	createOnNodes(t, nodes, cl, "t", 1, 3, minInSync(2))
+	padding := make([]byte, 200_000) // too large for the copies in memory
 	for i := range 3 {
-		if err := cl.ProduceSync(ctx, &kgo.Record{Value: fmt.Append(nil, "record ", i)}).FirstErr(); err != nil {
+		record := &kgo.Record{Value: fmt.Append(nil, "record ", i), Headers: []kgo.RecordHeader{{Value: padding}}}
+		if err := cl.ProduceSync(ctx, record).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	inSync(t, nodes[0], "t")
 	leader := nodes[0].topic(t, "t").Partitions[0].Leader - 1
 	flipRecord(t, nodes[leader], 1)
+	time.Sleep(time.Second) // younger records cannot have come from the disk
 	var values []string
-	for consumer := client(t, nodes[0], kgo.ConsumeTopics("t")); len(values) < 3 && ctx.Err() == nil; {
+	for consumer := client(t, nodes[0], kgo.ConsumeTopics("t"), kgo.DisableFetchCRCValidation()); len(values) < 3 && ctx.Err() == nil; {
 		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { values = append(values, string(r.Value)) })
 	}
 	if want := []string{"record 0", "record 1", "record 2"}; !slices.Equal(values, want) {

@@ -16,15 +16,21 @@ import (
 // flipLog flips a byte of a log file.
 func flipLog(t *testing.T, mem *vfs.Mem, base, at int64) {
 	t.Helper()
-	f, err := mem.OpenReadWrite("/data/t-0/"+ondisk.OffsetFileName(base)+".log", false)
+	flipBits(t, mem, "/data/t-0/"+ondisk.OffsetFileName(base)+".log", at, 0x10)
+}
+
+func flipBits(t *testing.T, fsys vfs.FS, path string, at int64, bits byte) {
+	t.Helper()
+	f, err := fsys.OpenReadWrite(path, false)
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer f.Close()
 	b := make([]byte, 1)
 	if _, err := f.ReadAt(b, at); err != nil {
 		t.Fatal(err)
 	}
-	b[0] ^= 0x10
+	b[0] ^= bits
 	if _, err := f.WriteAt(b, at); err != nil {
 		t.Fatal(err)
 	}

@@ -117,7 +117,6 @@ type Manager struct {
 	// repairEnabled is replica.repair.enable. repaired counts the completed repairs.
 	repairEnabled atomic.Bool
 	repaired      atomic.Int64
-	sampled       atomic.Bool // a read by a consumer was verified within sampleInterval
 
 	mu     sync.RWMutex
 	byName map[string]*Topic

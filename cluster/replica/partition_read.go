@@ -211,7 +211,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		p.sentTo(req, info.Size)
 		p.noteSent(req.Replica)
 	} else if info.Range != nil {
-		p.sample(max(req.Offset, info.StartOffset), info.Size)
+		info.Range.SetForConsumer()
 	}
 	if info.Range != nil && (req.Isolation != ReadLogEnd || req.Offset >= res.HighWatermark) { // not for a replica that is rebuilt
 		info.Range.AllowMemory()

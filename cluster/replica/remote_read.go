@@ -133,6 +133,9 @@ func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int,
 		return p.Read(&after, maxBytes, atLeastOne, noWait)
 	case err == nil:
 		res.Range, res.Aborted = records.Range, append(records.Aborted, rehearsed...)
+		if res.Range != nil {
+			res.Range.SetForConsumer()
+		}
 		return res, true
 	case errors.Is(err, engine.ErrWouldBlock):
 		return res, false

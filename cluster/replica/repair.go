@@ -29,9 +29,6 @@ const (
 	maxRepairBackoff   = 24 * time.Hour
 	// doubtAfterSends is how often a follower is sent the same offset before the leader verifies the bytes.
 	doubtAfterSends = 4
-	// A broker verifies at most sampleBytes of one read by a consumer per sampleInterval.
-	sampleInterval = time.Second
-	sampleBytes    = 1 << 20
 )
 
 // advanceRepair takes the step of a repair that the partition's new state calls for. It returns p, or
@@ -236,7 +233,7 @@ func (m *Manager) RepairStats() RepairStats {
 	return s
 }
 
-// sentTo counts a read for a follower. The leader does not check what it sends, but the follower does, and
+// sentTo counts a read for a follower. The leader does not check what it sends there, but the follower does, and
 // asks for a bad batch again. So the leader verifies an offset that a follower does not get past.
 func (p *Partition) sentTo(req *FetchRequest, bytes int) {
 	p.mu.Lock()
@@ -252,17 +249,4 @@ func (p *Partition) refusedTo(req *FetchRequest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.state.Refused(req.Replica, req.Offset)
-}
-
-// sample verifies some of the reads by consumers. A consumer cannot tell the broker about a bad batch,
-// but it retries. So only a read that does not advance can be the sample.
-func (p *Partition) sample(offset int64, bytes int) {
-	if !p.log.RepeatsRead(offset) {
-		return
-	}
-	m := p.m
-	if !m.sampled.Load() && m.repairEnabled.Load() && m.sampled.CompareAndSwap(false, true) {
-		p.log.Verify(offset, min(bytes, sampleBytes))
-		m.cfg.Clock.AfterFunc(sampleInterval, func() { m.sampled.Store(false) })
-	}
 }

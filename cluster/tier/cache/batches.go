@@ -33,6 +33,7 @@ type newFile struct{ f vfs.File }
 
 func (n newFile) File() vfs.File              { return n.f }
 func (newFile) Ready(int64, int, func()) bool { return true }
+func (newFile) Damaged(error)                 {}
 func (newFile) Unpin()                        {}
 
 // mark indexes the batches in f, the chunk's new file.

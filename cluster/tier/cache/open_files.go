@@ -103,3 +103,6 @@ func (o *openChunk) Ready(off int64, n int, wake func()) bool {
 	warm := o.c.cfg.Warm
 	return warm == nil || warm.Ready(pagecache.Range{File: o, ID: o.id, FD: o.file.Fd(), Off: off, N: n, Size: int64(o.Size)}, wake)
 }
+
+// Damaged implements engine.OutsideFile.
+func (o *openChunk) Damaged(err error) { _ = (*Chunk)(o).drop(err) } // drop logs it

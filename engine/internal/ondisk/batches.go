@@ -137,6 +137,28 @@ func (w *HeaderWalk) Open(f vfs.File, end int64, noWait bool) {
 // Close releases the walk's buffer. It does not close the file.
 func (w *HeaderWalk) Close() { headerBuffers.Put(w.buf) }
 
+// read returns the n bytes at pos, which are valid until the next call. n is at most headerChunk.
+func (w *HeaderWalk) read(pos, n int64) (recordbatch.Batch, error) {
+	if pos < w.chunkAt || pos+n > w.chunkAt+int64(len(w.chunk)) {
+		w.chunk = (*w.buf)[:min(int64(headerChunk), w.end-pos)]
+		w.chunkAt = pos
+		if err := ReadFull(w.f, w.chunk, pos, w.noWait); err != nil {
+			w.chunk = nil
+			return nil, err
+		}
+	}
+	return w.chunk[pos-w.chunkAt:][:n], nil
+}
+
+// Verify checks the checksum of a batch without records. Such a batch is small.
+func (w *HeaderWalk) Verify(b BatchInfo) error {
+	batch, err := w.read(b.Position, min(b.Size, headerChunk))
+	if err != nil {
+		return err
+	}
+	return batch.CheckCRC()
+}
+
 // At returns the batch at pos and its 61-byte header, valid until the next call.
 // It returns io.EOF at the end, and ErrCorrupt if there is no complete, valid batch.
 func (w *HeaderWalk) At(pos int64) (BatchInfo, recordbatch.Batch, error) {
@@ -146,15 +168,10 @@ func (w *HeaderWalk) At(pos int64) (BatchInfo, recordbatch.Batch, error) {
 	if pos < 0 || pos+recordbatch.HeaderSize > w.end { // a damaged index can yield a negative position
 		return BatchInfo{}, nil, fmt.Errorf("%w: %d bytes at position %d are too few for a batch", ErrCorrupt, w.end-pos, pos)
 	}
-	if pos < w.chunkAt || pos+recordbatch.HeaderSize > w.chunkAt+int64(len(w.chunk)) {
-		w.chunk = (*w.buf)[:min(int64(headerChunk), w.end-pos)]
-		w.chunkAt = pos
-		if err := ReadFull(w.f, w.chunk, pos, w.noWait); err != nil {
-			w.chunk = nil
-			return BatchInfo{}, nil, err
-		}
+	h, err := w.read(pos, recordbatch.HeaderSize)
+	if err != nil {
+		return BatchInfo{}, nil, err
 	}
-	h := recordbatch.Batch(w.chunk[pos-w.chunkAt:][:recordbatch.HeaderSize])
 	size, err := recordbatch.PeekSize(h)
 	if err != nil {
 		return BatchInfo{}, nil, fmt.Errorf("%w: position %d: %w", ErrCorrupt, pos, err)

@@ -28,12 +28,6 @@ func (l *Log) suspect(offset int64, maxBytes int, err error) {
 	}
 }
 
-// RepeatsRead notes a read at offset, and reports whether it does not advance beyond the previous one. That
-// is a reason to call Verify. The answer may be wrong for reads that are billions of records apart.
-func (l *Log) RepeatsRead(offset int64) bool {
-	return int32(offset)-l.lastRead.Swap(int32(offset)) <= 0
-}
-
 // Verify checks about maxBytes of the log from offset on, in the background, and records the damage
 // that it finds. Call it when there is reason to doubt bytes that were sent unchecked. It does not
 // block, and does nothing while an earlier call for this log is pending.

@@ -57,9 +57,7 @@ type Log struct {
 	loadCount int32
 	// firstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under
 	// appendMu.
-	firstCopy atomic.Int32
-	// lastRead holds the low bits of the offset that RepeatsRead was last called with.
-	lastRead       atomic.Int32
+	firstCopy      atomic.Int32
 	topicIDRead    atomic.Bool
 	flushScheduled atomic.Bool // a relaxed log has a flush.ms timer running
 	tailCut        atomic.Bool // recovery has truncated what looked like a torn write

@@ -25,6 +25,12 @@ type Range struct {
 	released atomic.Bool
 
 	forReplica, fromMemory bool
+
+	// These describe the read that has found the range in a log. A Cut does not change them.
+	baseOffset int64 // of the first batch, or the offset that was asked for if that is lower
+	readSize   int
+	partial    bool // as in ReadInfo
+	verified   verification
 }
 
 // ranges pools released Ranges for reuse.
@@ -32,8 +38,7 @@ var ranges = sync.Pool{New: func() any { return new(Range) }}
 
 func newRange(s *segment.Segment, l *Log, f vfs.File, offset int64, size int) *Range {
 	r := ranges.Get().(*Range)
-	r.segment, r.log, r.file, r.offset, r.size, r.forReplica, r.fromMemory = s, l, f, offset, size, false, false
-	r.released.Store(false)
+	*r = Range{segment: s, log: l, file: f, offset: offset, size: size, readSize: size}
 	return r
 }
 
@@ -53,16 +58,16 @@ func (r *Range) Len() int { return r.size }
 
 // ReadAt reads from the file; off is a position in the file, as for sendfile, not in the range.
 func (r *Range) ReadAt(p []byte, off int64) (int, error) {
-	if r.segment == nil {
-		return r.file.ReadAt(p, off)
-	}
 	var from io.ReaderAt = r.file
 	if r.fromMemory {
 		from = r.segment
 	}
 	n, err := from.ReadAt(p, off)
-	if !r.segment.MaySend(off + int64(n)) { // a read during the cut may have seen zeros
+	if r.segment != nil && !r.segment.MaySend(off+int64(n)) { // a read during the cut may have seen zeros
 		return 0, io.EOF
+	}
+	if err := r.verifyRead(p[:n], off); err != nil {
+		return 0, err
 	}
 	return n, err
 }
@@ -72,6 +77,9 @@ func (r *Range) SendTo(sockFd int, off int64, n int) (sent int, err error) {
 	fd := r.file.Fd()
 	if fd < 0 {
 		return 0, sendfile.ErrUnsupported
+	}
+	if err := r.verifyToSend(off, off+int64(n)); err != nil {
+		return 0, err
 	}
 	if r.segment != nil {
 		return r.segment.SendTo(sockFd, fd, off, n)
@@ -93,7 +101,7 @@ func (r *Range) Ready(off int64, n int, wake func()) bool {
 		return r.outside.Ready(off, n, wake)
 	}
 	warm, s := r.log.env.Warm, r.segment
-	if warm == nil || s.Fresh(off, r.log.env.NowMs()) {
+	if warm == nil || r.isFresh(off) {
 		return true
 	}
 	pages := s.Pages(r.file.Fd(), off, n)
@@ -102,6 +110,11 @@ func (r *Range) Ready(off int64, n int, wake func()) bool {
 		pages.LogEnd = segments[len(segments)-1].Size()
 	}
 	return warm.Ready(pages, wake)
+}
+
+// isFresh reports whether the bytes from the position off on were appended a moment ago.
+func (r *Range) isFresh(off int64) bool {
+	return r.segment != nil && r.segment.Fresh(off, r.log.env.NowMs())
 }
 
 // Release unpins the segment and returns the Range to the pool. Builds with invariants do not reuse

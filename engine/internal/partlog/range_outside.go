@@ -11,6 +11,8 @@ import (
 type OutsideFile interface {
 	File() vfs.File
 	Ready(off int64, n int, wake func()) bool
+	// Damaged reports that the file's bytes are not those that were written. It must not block.
+	Damaged(error)
 	Unpin()
 }
 

@@ -277,6 +277,7 @@ func (r logRead) readPinned(p readPositions) (_ ReadInfo, err error) {
 	}
 	info.Size = int(n)
 	info.Range = newRange(s, r.log, f, p.start, int(n))
+	info.Range.baseOffset, info.Range.partial = min(r.offset, p.startBase), info.Partial
 	return info, nil
 }
 

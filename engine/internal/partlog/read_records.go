@@ -92,6 +92,9 @@ func (q *recordSearch) searchSegment(s *segment.Segment) (done bool, err error) 
 		if !b.Empty {
 			return true, nil
 		}
+		if err := w.Verify(b); err != nil { // it may only look empty
+			return false, err
+		}
 		q.maxSkips--
 		if q.maxSkips < 0 {
 			return false, ErrWouldBlock

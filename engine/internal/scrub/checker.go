@@ -59,7 +59,7 @@ func (s *Scrubber) Check(log *partlog.Log, offset int64, maxBytes int) {
 		defer r.Release()
 		c := s.newChecker(math.MaxInt64)
 		c.keepCached = true
-		c.scan(l, partlog.SegmentOf(r), r.Offset(), r.Offset()+int64(r.Len()), info.StartOffset, truncations)
+		c.scan(l, partlog.SegmentOf(r), r.Offset(), r.Offset()+int64(r.Len()), min(offset, info.StartOffset), truncations)
 	}
 	seg := l.SegmentAt(offset)
 	if seg != nil && partlog.SuggestsDamage(err) && l.Truncations() == truncations && s.cfg.Found(log, seg, offset, err) {
@@ -90,6 +90,8 @@ func (c *checker) scan(l partlog.View, seg *segment.Segment, pos, end, expect, t
 	defer w.Close()
 	var pages pagecache.Scan
 	defer pages.Finish(f.Fd())
+	// A base offset that is too high looks like a gap, and only the next batch exposes it. So a batch after a gap shares the blame.
+	blamed, blamedOffset := pos, expect
 	for pos < min(end, size) && !c.stopped() {
 		if !c.keepCached {
 			pages.MoveTo(f.Fd(), pos, size)
@@ -100,21 +102,28 @@ func (c *checker) scan(l partlog.View, seg *segment.Segment, pos, end, expect, t
 		}
 		if err == nil && b.LastOffset >= bound { // the checksum does not cover the base offset
 			err = seg.OutOfOrderError(b)
-			b.BaseOffset = expect
 		}
 		if err == nil {
+			blamed, blamedOffset = b.End(), b.LastOffset+1
+			if b.BaseOffset > expect {
+				blamed, blamedOffset = pos, expect
+			}
 			pos, expect = b.End(), b.LastOffset+1
 			continue
 		}
+		if errors.Is(err, segment.ErrOutOfOrder) {
+			pos, expect, b.BaseOffset = blamed, blamedOffset, blamedOffset
+		}
 		next := b.End()
 		if b.Size == 0 || next > size { // the header is unusable, so the batch's end is unknown
-			next = seg.NextIndexed(pos, size)
+			next = seg.NextIndexed(max(pos, b.Position), size)
 		}
 		if l.Truncations() != truncations {
 			break
 		}
 		c.Report(l.Log, seg, segment.Span{From: pos, To: next}, expect, err)
 		pos, expect = next, max(expect, b.BaseOffset)
+		blamed, blamedOffset = pos, expect
 	}
 	return expect
 }
@@ -127,7 +136,7 @@ func (c *checker) batch(f vfs.File, seg *segment.Segment, w *ondisk.HeaderWalk, 
 		return ondisk.BatchInfo{}, err
 	}
 	if err := seg.CheckOrder(b, expect); err != nil {
-		return ondisk.BatchInfo{Position: b.Position, Size: b.Size, BaseOffset: expect}, err
+		return b, err
 	}
 	if int64(cap(c.buf)) < b.Size {
 		if err := ondisk.CheckLength(f, pos, b.Size); err != nil {

@@ -120,9 +120,12 @@ func (s *Segment) CheckOrder(b ondisk.BatchInfo, expect int64) error {
 	return nil
 }
 
+// ErrOutOfOrder is the cause of an OutOfOrderError.
+var ErrOutOfOrder = errors.New("out of order")
+
 func (s *Segment) OutOfOrderError(b ondisk.BatchInfo) error {
-	return fmt.Errorf("%w: %s: batch at position %d has offsets %d to %d, which are out of order",
-		ondisk.ErrCorrupt, s.Path(), b.Position, b.BaseOffset, b.LastOffset)
+	return fmt.Errorf("%w: %s: batch at position %d has offsets %d to %d, which are %w",
+		ondisk.ErrCorrupt, s.Path(), b.Position, b.BaseOffset, b.LastOffset, ErrOutOfOrder)
 }
 
 func (s *Segment) EachBatch(from int64, visit func(f vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error) error {
