@@ -124,11 +124,7 @@ func (d *logDir) start() {
 	d.reportHiddenLimits()
 	d.Committer.Start()
 	d.Recoverer.Start(d.m.cfg.RecoveryThreads)
-	var makeRoom func()
-	if d == d.m.metadataDir() { // only the metadata log is worth the indexes
-		makeRoom = d.makeRoom
-	}
-	d.Start(makeRoom)
+	d.Start(d.lastResort())
 	d.Upkeep.Every(d.m.cfg.CheckpointInterval, func() { d.m.env.LogBackgroundError(d.flushAndCheckpoint()) })
 	d.Upkeep.Every(damageCheckInterval, d.RecountTruncated)
 	d.Upkeep.Every(d.m.cfg.ProducerIDExpirationCheckInterval, d.expireProducers)

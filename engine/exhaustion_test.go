@@ -194,6 +194,22 @@ func TestFullDataDiskKeepsItsIndexes(t *testing.T) {
 	_ = m.Close() // the disk is still full
 }
 
+func TestStartWithAFullDataDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	mem.SetCapacity(8 << 20)
+	cfg := Config{FS: allocatingMem{mem}, Dirs: []string{"/one", "/two"}, Stepped: true, DiskReserveBytes: 2 << 20, JournalBytes: -1}
+	must(t, openManager(t, cfg).Close())
+	must(t, errors.Join(mem.Remove("/one/"+disk.BallastFile), vfs.WriteFile(mem, "/two/"+disk.BallastFile, make([]byte, 1<<17))))
+	if err := vfs.WriteFile(mem, "/other", make([]byte, 8<<20)); !vfs.IsDiskFull(err) {
+		t.Fatal(err)
+	}
+	m := openManager(t, cfg)
+	if _, err := mem.Stat("/two/" + disk.BallastFile); !vfs.IsNotExist(err) || m.Dirs()[1].Err != nil {
+		t.Errorf("the ballast of the second disk: %v; that disk: %v", err, m.Dirs()[1].Err)
+	}
+	_ = m.Close() // the disk is still full
+}
+
 // Renaming a directory can need space.
 func TestDeleteOnAFullDisk(t *testing.T) {
 	fault := vfs.NewFault(vfs.NewMem())

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -111,9 +110,7 @@ func (d *logDir) open() error {
 	if err := d.readCheckpoints(); err != nil {
 		return err
 	}
-	if d.Path == cmp.Or(d.m.cfg.MetadataDir, d.m.cfg.Dirs[0]) {
-		d.TendBallast(d.makeRoom)
-	}
+	d.TendBallast(d.lastResort())
 	d.CheckSpace()
 	return nil
 }

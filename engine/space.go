@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"path/filepath"
 	"time"
 
@@ -36,6 +37,14 @@ func (d *logDir) countDeleted(bytes int64, delay time.Duration) {
 		d.deleted.Add(bytes)
 		d.Deletions.After(delay, func() { d.deleted.Add(-bytes) })
 	}
+}
+
+// lastResort returns what frees space on a full disk without a ballast, or nil. Only the metadata log is worth the indexes.
+func (d *logDir) lastResort() func() {
+	if d.Path == cmp.Or(d.m.cfg.MetadataDir, d.m.cfg.Dirs[0]) {
+		return d.makeRoom
+	}
+	return nil
 }
 
 // makeRoom frees what can be rebuilt or is about to be deleted, partition by partition, until a small file can
