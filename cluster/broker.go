@@ -35,8 +35,7 @@ type Broker struct {
 	front     *front.Front
 	endpoint  *metrics.Endpoint // nil without metrics.listeners
 	lag       *metrics.GroupLag // nil until the node has joined the cluster
-	pastEnd   metrics.PastEnd
-	sources   *metrics.Sources // nil until the node has joined the cluster
+	sources   *metrics.Sources  // nil until the node has joined the cluster
 	history   metrics.History
 	readiness readiness
 	unwatch   context.CancelFunc // ends the log of readiness
@@ -96,7 +95,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		Configure: b.configureNetwork, CheckSecurity: b.security.Check, ReportSecurity: b.security.Report, CloseRemoved: b.front.CloseRemoved,
 		NodePrincipals: b.security.NodePrincipals, Warm: b.warm, History: b.History, TopicHistory: b.history.ReadTopic, Load: b.history.Load,
 		ListenerFull: func() bool { return b.front.Stats().ListenersFull > 0 },
-		Warnings:     func() []string { return append(b.front.Unserved(), b.pastEnd.Warnings()...) },
+		Warnings:     b.front.Unserved,
 		ShortOfCPU:   b.front.ShortOfCPU,
 		Peers:        func(hooks transport.Hooks) peer.Pool { return transport.NewPeers(cfg.Broker, b.security, hooks) },
 		Clock:        clock.System, Executor: serial.New, Random: rand.Reader, Descriptors: descriptors, Sources: link.Sockets(cfg.Broker),
@@ -150,7 +149,6 @@ func (b *Broker) Start() error {
 	b.endpoint.Serve(b.sources)
 	if b.cfg.Broker.Roles.Broker {
 		b.history.Start(b.sources.NodeID, b.sources.Counters)
-		go b.pastEnd.Watch(b.lag, b.cfg.Logger)
 	}
 	if err := b.front.Start(); err != nil {
 		return err

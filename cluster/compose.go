@@ -66,7 +66,8 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 			"dir", n.cfg.Broker.Storage.AllDirs()[0])
 	}
 	n.cfg.metadataDir().UpdatePointers(n.logs, n.logger)
-	err := n.control.Open(n.newPublisher(), missingLog)
+	n.publisher = n.newPublisher()
+	err := n.control.Open(n.publisher, missingLog)
 	if err != nil && !n.env.Offline {
 		return n.control.SetAsideIfCorrupt(err)
 	}
@@ -112,7 +113,7 @@ func (n *Node) newPublisher() *publish.Publisher {
 		Logs: n.logs, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates,
 		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry, Tier: n.tier, StartTiering: n.startTiering,
 		BrokersChanged: n.control.BrokersChanged, LoginsRemoved: n.loginsRemoved, AssignDir: dirs.Assign, Links: n.links.Publish,
-		Image: n.control.Image, Stored: n.control.StoredImage, Publishing: n.env.Publishing, Logger: n.logger,
+		Image: n.control.Image, Stored: n.control.StoredImage, Publishing: n.env.Publishing, Clock: n.env.Clock, Logger: n.logger,
 	})
 }
 

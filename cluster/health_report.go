@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"kserver/cluster/agreement"
@@ -63,7 +64,7 @@ func (n *Node) healthReport() operations.Logins {
 	}
 	r.Warnings = append(r.Warnings, n.linkWarnings()...)
 	if n.env.Warnings != nil && n.composed.Load() {
-		r.Warnings = append(r.Warnings, n.env.Warnings()...)
+		r.Warnings = slices.Concat(r.Warnings, n.env.Warnings(), n.publisher.Warnings())
 	}
 	if b := n.cfg.Broker; !b.Roles.Broker && b.Authorizer == nil && n.composed.Load() {
 		if id, found := agreement.Enforcer(n.control.Image()); found {

@@ -22,6 +22,7 @@ import (
 	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
+	"kserver/cluster/publish"
 	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/internal/clock"
@@ -39,11 +40,12 @@ type Node struct {
 	minimum  atomic.Pointer[agreement.Minimum]
 	majority clock.Majority
 
-	logs     *engine.LogManager
-	replicas *replica.Manager
-	peers    peer.Pool
-	control  *control.Plane
-	links    *link.Manager
+	logs      *engine.LogManager
+	replicas  *replica.Manager
+	peers     peer.Pool
+	control   *control.Plane
+	publisher *publish.Publisher
+	links     *link.Manager
 	tiering
 	schemas
 

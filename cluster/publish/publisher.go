@@ -17,6 +17,7 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/tier"
 	"kserver/engine"
+	"kserver/internal/clock"
 	"kserver/protocol"
 )
 
@@ -57,6 +58,7 @@ type Config struct {
 	Stored func() *metadata.MetadataImage
 	// Publishing is told of each image before it is applied.
 	Publishing func(*metadata.MetadataImage)
+	Clock      clock.Clock
 	Logger     *slog.Logger
 }
 
@@ -74,6 +76,7 @@ type Publisher struct {
 	// missingDirs holds the log directories that the metadata knows and the startup did not find.
 	missingDirs []metadata.UUID
 	losses      atomic.Pointer[[]metadata.Loss] // see findLosses
+	lostTails   atomic.Pointer[lostTails]
 }
 
 // New returns a Publisher that has published nothing yet.
@@ -203,6 +206,9 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 		Schemas: cfg.Schemas, Image: image, Delta: d, RestoredEnds: image.RestoredEnds(t.ID), Mirror: mirror, Cuts: image.Cuts(t),
 	}, known); err != nil {
 		return err
+	}
+	if cfg.Log.FlushMessages > 1 {
+		p.noteLostTails(image, before, t, known)
 	}
 	p.applyTiering(before, t, &cfg)
 	p.assignDirs(t)

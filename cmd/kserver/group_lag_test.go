@@ -210,10 +210,4 @@ func TestOffsetPastTheEndIsNamed(t *testing.T) {
 	l.commit("app", 100)
 	l.contains(exitOK, "group describe app", "committed past the end in 1 partition")
 	l.contains(exitOK, "group list --lag", "committed past the end in 1 partition")
-	l.awaitOutput(`group "app" has committed offset 100 in t-0, which ends at 10`, words("cluster health")...)
-	l.run(exitOK, words("group reset-offsets app --topic t --to-latest --execute")...)
-	testkit.Slow.WaitFor(t, "the end of the warning", func() bool {
-		stdout, _ := l.run(exitOK, words("cluster health")...)
-		return !strings.Contains(stdout, "which ends at")
-	})
 }

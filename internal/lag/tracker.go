@@ -15,8 +15,6 @@ type Config struct {
 	// MaxTimes is the number of record timestamps that the groups with members share in one round; 2000 by default. The groups
 	// without members share as many.
 	MaxTimes int
-	// RecordsOnly leaves the lag in time unknown, so that a round reads no record.
-	RecordsOnly bool
 	// Now returns the current time; time.Now by default.
 	Now func() time.Time
 }
@@ -98,10 +96,7 @@ func (r *round) read(ctx context.Context, groups []Group, f func(*GroupLag)) (of
 			batch[i].Lags = nil // or each element would grow to the size of the largest group
 		}
 	}
-	err := errors.Join(r.source.Commits(ctx, batch), r.measure(ctx, batch))
-	if !r.cfg.RecordsOnly {
-		err = errors.Join(err, r.readTails(ctx, batch), r.date(ctx, batch))
-	}
+	err := errors.Join(r.source.Commits(ctx, batch), r.measure(ctx, batch), r.readTails(ctx, batch), r.date(ctx, batch))
 	for i := range batch {
 		if offsets += len(batch[i].Lags); batch[i].Found {
 			f(&batch[i])

@@ -246,7 +246,7 @@ func (s *growing) Extents(context.Context, []TopicPartition) (map[TopicPartition
 
 func TestLateCommitIsNotPastTheEnd(t *testing.T) {
 	groups, seen := make([]Group, 2*firstBatchGroups), 0
-	err := NewTracker(new(growing), Config{RecordsOnly: true}).Each(t.Context(), groups, func(g *GroupLag) {
+	err := NewTracker(new(growing), Config{}).Each(t.Context(), groups, func(g *GroupLag) {
 		seen++
 		if l := g.Lags[0]; l.End != l.Committed {
 			t.Errorf("the end is %d at the commit %d", l.End, l.Committed)

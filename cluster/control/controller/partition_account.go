@@ -30,7 +30,10 @@ func accountFor(plan *elect.Plan, records []metadata.Record) (a account) {
 		}
 		if plan.IsUnclean(t, change) {
 			fields := []any{"topic", t.Name, "partition", id.Index, "leader", *change.Leader, "isr", p.ISR, "elr", p.ELR}
-			a.unclean = append(a.unclean, fields)
+			// A new log becomes durable with its first record or checkpoint, so a power failure takes all replicas of an unused partition.
+			if !plan.Unused[id] {
+				a.unclean = append(a.unclean, fields)
+			}
 			if plan.Image.KServerVersion() >= 1 {
 				a.notes = append(a.notes, metadata.UncleanElectionRecord(id, p.LeaderEpoch+1))
 			}

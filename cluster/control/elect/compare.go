@@ -132,6 +132,10 @@ func (pc *partitionChange) electByWitnesses(running, missing []int32, ends map[i
 	case len(unread) > 0:
 		return Wait{unreadable, unread}
 	}
+	pc.plan.Unused[pc.id()] = !slices.ContainsFunc(pc.Replicas, func(id int32) bool {
+		end, answered := ends[id]
+		return !answered || end.Offset != 0 || !pc.candidate(id)
+	})
 	leader := pc.likeliest(pc.longest(ends, pc.candidate))
 	if witnesses == 0 && !pc.allComparable() {
 		leader = pc.withoutAnswers(running, leader)

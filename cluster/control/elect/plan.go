@@ -26,6 +26,8 @@ type Plan struct {
 	now      time.Time
 	// witnessed holds the partitions whose new leader was in doubt, and says whether a comparison has shown it to be complete.
 	witnessed map[metadata.PartitionID]bool
+	// Unused holds the partitions of which a comparison has found no trace of any record on any replica.
+	Unused map[metadata.PartitionID]bool
 }
 
 // NewPlan returns an empty plan. now is on the clock of the evidence.
@@ -33,5 +35,6 @@ func NewPlan(image *metadata.MetadataImage, known *evidence.View, settings Setti
 	return &Plan{
 		Image: image, evidence: known, settings: settings, now: now,
 		Questions: map[metadata.PartitionID]evidence.Question{}, Heartbeats: map[int32]bool{}, witnessed: map[metadata.PartitionID]bool{},
+		Unused: map[metadata.PartitionID]bool{},
 	}
 }
