@@ -178,7 +178,7 @@ groups:
           summary: "{{ $value }} partitions of {{ $labels.job }} have a single replica"
           description: >-
             They go offline when their broker is down, and are lost if its disk fails. kserver topic list --internal shows the topics.
-            Add replicas (kserver topic alter --all --replicas 3), and set default.replication.factor for new topics.
+            Add replicas: kserver topic alter --all --replicas 3.
 
       - alert: KserverBrokerFenced
         expr: max by (job) (kserver_controller_fenced_brokers) > 0

@@ -72,3 +72,12 @@ func unified(c byte) byte {
 	}
 	return c
 }
+
+// DefaultMinISR returns min.insync.replicas of a partition with the given number of replicas, if nobody has set it. It never
+// requires every replica, so that writes go on while a node restarts.
+func DefaultMinISR(replicas int) int {
+	if replicas >= 3 {
+		return 2
+	}
+	return 1
+}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
 	"kserver/client/command"
@@ -179,7 +180,7 @@ func replicasPart(topic string, moves []move, minISR int) command.PlanPart {
 	return part
 }
 
-// minISR returns min.insync.replicas by topic.
+// minISR returns min.insync.replicas of the topics for which somebody has set it. The default fits any number of replicas.
 func (cc *clusterClient) minISR(ctx context.Context, topics []string) (map[string]int, error) {
 	if len(topics) == 0 {
 		return nil, nil
@@ -191,7 +192,7 @@ func (cc *clusterClient) minISR(ctx context.Context, topics []string) (map[strin
 			return nil, client.TopicError(t.Name, t.Err, t.ErrMessage)
 		}
 		for _, c := range t.Configs {
-			if c.Key == "min.insync.replicas" {
+			if c.Key == "min.insync.replicas" && c.Source != kmsg.ConfigSourceDefaultConfig {
 				values[t.Name], _ = strconv.Atoi(c.MaybeValue()) // the broker has validated the value
 			}
 		}

@@ -174,11 +174,12 @@ type Scrub struct {
 type Topics struct {
 	NumPartitions     int32 // num.partitions
 	ReplicationFactor int16 // default.replication.factor
+	FactorSet         bool  // as in InternalReplication
 	// Internal holds the replication settings of each topic in InternalTopics, by topic name.
 	Internal          map[string]InternalReplication
 	AutoCreate        bool // auto.create.topics.enable
 	Delete            bool // delete.topic.enable
-	MinInsyncReplicas int  // min.insync.replicas
+	MinInsyncReplicas int  // min.insync.replicas; 0 if it is not set
 
 	// AutoPartitions and AutoReplicationFactor are what this broker requests when it auto-creates a
 	// topic: NumPartitions and ReplicationFactor if they are set explicitly, or else -1 for the

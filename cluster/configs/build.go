@@ -242,6 +242,7 @@ func (p *parser) buildTopics(b *Broker) {
 	b.Topics = Topics{
 		NumPartitions:     int32(p.long("num.partitions")),
 		ReplicationFactor: int16(min(p.long("default.replication.factor"), 1<<15-1)),
+		FactorSet:         p.isSet("default.replication.factor"),
 		AutoCreate:        p.boolean("auto.create.topics.enable"),
 		Delete:            p.boolean("delete.topic.enable"),
 
@@ -252,7 +253,7 @@ func (p *parser) buildTopics(b *Broker) {
 	if p.isSet("num.partitions") {
 		b.Topics.AutoPartitions = b.Topics.NumPartitions
 	}
-	if p.isSet("default.replication.factor") {
+	if b.Topics.FactorSet {
 		b.Topics.AutoReplicationFactor = b.Topics.ReplicationFactor
 	}
 	p.checkNewTopics(b)
@@ -327,7 +328,8 @@ const ampleSocketBuffer = 1 << 20
 // checkNewTopics adds notices for defaults with which no topic can be created. They are not errors:
 // Kafka also starts with them, and they are harmless if every request gives explicit values.
 func (p *parser) checkNewTopics(b *Broker) {
-	if n := b.Topics.ReplicationFactor; n > 1 && b.Roles.Broker && b.Roles.Controller && len(b.Quorum.Voters) < 2 && len(b.Quorum.Others) == 0 {
+	alone := b.Roles.Broker && b.Roles.Controller && len(b.Quorum.Voters) < 2 && len(b.Quorum.Others) == 0
+	if n := b.Topics.ReplicationFactor; n > 1 && b.Topics.FactorSet && alone {
 		p.notices = append(p.notices, fmt.Sprintf("default.replication.factor=%d: a single broker holds only one replica per partition, so topic creation fails unless the request sets replication factor 1; set it to 1", n))
 	}
 	if n := b.Topics.NumPartitions; n > maxNewPartitions {

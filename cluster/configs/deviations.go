@@ -11,7 +11,7 @@ type Deviation struct {
 	Key    string
 	Topic  bool   // true for a topic key, false for a broker key
 	Ours   string // our default
-	Rule   string // how the default depends on the machine, if it does
+	Rule   string // how the default depends on the machine or the cluster, if it does
 	Kafka  string // Kafka's default; "" where Kafka requires the key to be set
 	Reason string
 	// Notable is true if an operator who comes from Kafka should know of the difference.
@@ -29,6 +29,12 @@ var deviations = []Deviation{
 		Reason: "acknowledged records survive a machine crash; log.write.caching=true acknowledges them before the fsync, as Kafka does"},
 	{Key: "flush.messages", Topic: true, Ours: "1", Kafka: "9223372036854775807",
 		Reason: "the topic-level form of log.flush.interval.messages"},
+	{Key: keyDefaultFactor, Ours: "3", Kafka: "1", Notable: true,
+		Rule:   "3, or the number of brokers if that is lower; such a topic gets the other replicas as brokers join",
+		Reason: "records survive the loss of a node"},
+	{Key: keyMinISR, Ours: "1", Kafka: "1", Notable: true,
+		Rule:   "2 for a partition with three or more replicas, otherwise 1",
+		Reason: "a record that is acknowledged to acks=all is on two nodes, and one node may still be down"},
 	{Key: "listeners", Ours: "PLAINTEXT://127.0.0.1:9092", Kafka: "PLAINTEXT://:9092",
 		Reason: "an unconfigured broker accepts only local connections"},
 	{Key: "log.dir", Ours: "./kserver-data", Kafka: "/tmp/kafka-logs",

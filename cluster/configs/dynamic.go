@@ -213,6 +213,7 @@ func (b *Broker) bind() {
 		}
 		d.bind(b, parsed)
 	}
+	b.Topics.MinInsyncReplicas = b.minISR(nil)
 	b.Balancer = balancerConfig(b.values)
 	b.Storage.refreshCordoned(b.values)
 }

@@ -2,6 +2,7 @@ package configs
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 )
 
@@ -19,7 +20,7 @@ func (b *Broker) StaticTopicDefaults() map[string]string {
 }
 
 // Inherited holds the values that a broker gives to topics without overrides, by topic key. With it, a node can
-// tell the settings of a topic on another node.
+// tell the settings of a topic on another node. It lacks min.insync.replicas if that depends on the partition.
 type Inherited map[string]string
 
 // Inherit resolves the levels of a broker's settings, lowest precedence first.
@@ -32,6 +33,9 @@ func Inherit(levels ...map[string]string) Inherited {
 		if v := b.topicDefault(d); v.text != nil && !v.unreadable {
 			inherited[d.Name] = *v.text
 		}
+	}
+	if !slices.ContainsFunc(levels, func(level map[string]string) bool { return level[keyMinISR] != "" }) {
+		delete(inherited, keyMinISR)
 	}
 	messages := int64(1)
 	for _, level := range levels {

@@ -12,7 +12,8 @@ import (
 type Topic struct {
 	// Log is the configuration of the topic's logs.
 	Log engine.LogConfig
-	// MinInsyncReplicas (min.insync.replicas) is the smallest ISR that accepts writes with acks=all.
+	// MinInsyncReplicas (min.insync.replicas) is the smallest ISR that accepts writes with acks=all. It is 0 if neither
+	// the topic nor the broker sets it: protocol.DefaultMinISR then applies.
 	MinInsyncReplicas int
 	// ThrottledLeaders and ThrottledFollowers are the replicas that are throttled on the leader and
 	// on the follower (leader.replication.throttled.replicas,
@@ -37,7 +38,7 @@ func ResolveTopic(b *Broker, overrides map[string]string) (Topic, error) {
 	if err != nil {
 		return Topic{}, err
 	}
-	return resolved(values, b.flushMessages("", overrides)), nil
+	return b.resolved("", overrides, values), nil
 }
 
 // ResolveStored is ResolveTopic for overrides that were validated when they were set. It never
@@ -66,12 +67,12 @@ func ResolveStored(b *Broker, topic string, overrides map[string]string) (_ Topi
 	if err := topicFlush.check(overrides); err != nil {
 		ignored = append(ignored, fmt.Errorf("records are synced: %w", err))
 	}
-	return resolved(values, b.flushMessages(topic, overrides)), ignored
+	return b.resolved(topic, overrides, values), ignored
 }
 
-func resolved(values topicValues, flushMessages int64) Topic {
+func (b *Broker) resolved(topic string, overrides map[string]string, values topicValues) Topic {
 	return Topic{
-		Log: logConfig(values, flushMessages), MinInsyncReplicas: values.integer("min.insync.replicas"),
+		Log: logConfig(values, b.flushMessages(topic, overrides)), MinInsyncReplicas: b.minISR(overrides),
 		ThrottledLeaders: values[keyLeadersThrottled].parsed.([]string), ThrottledFollowers: values[keyFollowersThrottled].parsed.([]string),
 		AcceptsDeadLetters: values.boolean(AcceptsDeadLetters), CopyDisabled: values.boolean(keyCopyDisable),
 		DeleteOnDisable: values.boolean(keyDeleteOnDisable) && !values[keyRemoteStorage].unreadable,

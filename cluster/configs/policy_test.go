@@ -48,6 +48,9 @@ func TestInheritAgreesWithTheBroker(t *testing.T) {
 	b, _ := start.overlay(shared, own)
 	inherited := Inherit(start.StaticTopicDefaults(), shared, own)
 	for _, e := range DescribeTopic(b, "t", nil) {
+		if e.Name == keyMinISR {
+			e.Value = new("") // it depends on the partition
+		}
 		if got := inherited.Value(nil, e.Name); got != *e.Value && *e.Value != "-2" {
 			t.Errorf("%s is %s, but the broker has %s", e.Name, got, *e.Value)
 		}

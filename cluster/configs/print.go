@@ -39,9 +39,8 @@ func (e *Effective) isDefault() bool {
 	return e.Layer == FromDefault || e.Def.Default != nil && e.Value == *e.Def.Default && !slices.Contains(countIfSet, e.Def.Name)
 }
 
-// countIfSet are the keys that conflict with other keys whenever they are set, even to their default
-// value.
-var countIfSet = []string{"security.inter.broker.protocol"}
+// countIfSet are the keys that act differently whenever they are set, even to their default value.
+var countIfSet = []string{"security.inter.broker.protocol", keyDefaultFactor, keyMinISR}
 
 // Print writes the effective configuration as a properties file that starts an identical broker,
 // with the origin of each value. Null values, secrets and defaults that would conflict are commented out.

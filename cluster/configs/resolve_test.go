@@ -25,7 +25,7 @@ func TestResolveDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Topic{Log: engine.DefaultLogConfig(), MinInsyncReplicas: 1, CopyLagBytes: -1}
+	want := Topic{Log: engine.DefaultLogConfig(), CopyLagBytes: -1}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(engine.LogConfig{})); diff != "" {
 		t.Errorf("-engine +configs:\n%s", diff)
 	}

@@ -135,7 +135,11 @@ func (p *parser) reviewDeviations() (remarks []Remark) {
 		case !v.Notable:
 			continue
 		}
-		text := fmt.Sprintf("%s is not set, and its default is %s instead of %s: %s", v.Key, v.Ours, v.Kafka, v.Reason)
+		ours := v.Ours
+		if v.Rule != "" {
+			ours = "(" + v.Rule + ")"
+		}
+		text := fmt.Sprintf("%s is not set, and its default is %s instead of %s: %s", v.Key, ours, v.Kafka, v.Reason)
 		if effect == Breaks {
 			text += "; set the key"
 		}

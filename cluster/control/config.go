@@ -83,6 +83,7 @@ func (c *Config) controllerConfig() controller.Config {
 	b := c.Broker
 	cfg := controller.Config{
 		NodeID: b.NodeID, NumPartitions: b.Topics.NumPartitions, ReplicationFactor: b.Topics.ReplicationFactor,
+		FitFactor:     !b.Topics.FactorSet,
 		DisableDelete: !b.Topics.Delete, ValidateTopic: settingRules{c.Live}.validateNewTopic, SessionTimeout: b.Session.Timeout,
 		Tokens: controller.TokenConfig(b.Tokens), Dedicated: !b.Roles.Broker, ExtendSessions: !b.Session.TimeoutSet,
 		ClusterID: c.newClusterID, InitialUsers: c.InitialUsers, MaxPending: c.MaxPending, FirstLeaderEpoch: c.FirstLeaderEpoch,

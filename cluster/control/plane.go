@@ -116,7 +116,7 @@ func (p *Plane) LatestImage() *metadata.MetadataImage { return p.loader.Latest()
 // StoredImage returns the metadata that this node had on disk at startup; see loader.MetadataLoader.Stored.
 func (p *Plane) StoredImage() *metadata.MetadataImage { return p.loader.Stored() }
 
-// MinISR returns the effective min.insync.replicas of a topic.
+// MinISR returns min.insync.replicas of a topic, as metadata.Partition.MinISR takes it.
 func (p *Plane) MinISR(t *metadata.Topic) int {
 	return topicSettings{p.cfg.Broker}.minISR(p.Image(), t)
 }

@@ -151,7 +151,7 @@ func (s topicSettings) uncleanElection(image *metadata.MetadataImage, t *metadat
 	return s.broker.Replication.UncleanElection
 }
 
-// minISR returns the effective min.insync.replicas of a topic.
+// minISR returns min.insync.replicas of a topic, as metadata.Partition.MinISR takes it.
 func (s topicSettings) minISR(image *metadata.MetadataImage, t *metadata.Topic) int {
 	if set, ok := s.lookup(image, t, "min.insync.replicas").(int64); ok {
 		return int(set)

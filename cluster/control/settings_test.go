@@ -25,7 +25,7 @@ func TestControllerReadsTopicsAsBrokersDo(t *testing.T) {
 	if !s.uncleanElection(image, topic) {
 		t.Error("unclean.leader.election.enable is off")
 	}
-	if topic.Configs = nil; s.minISR(image, topic) != 1 || s.uncleanElection(image, topic) {
+	if topic.Configs = nil; s.minISR(image, topic) != 0 || s.uncleanElection(image, topic) {
 		t.Error("not the defaults of the cluster")
 	}
 }

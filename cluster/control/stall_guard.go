@@ -125,7 +125,7 @@ func (g *StallGuard) Needed() bool {
 	for t := range image.Topics() {
 		minISR := topicSettings{g.cfg.Broker}.minISR(image, t)
 		for _, p := range t.Partitions {
-			unwritable := p.Leader == metadata.NoLeader || len(p.ISR) < min(minISR, p.Factor())
+			unwritable := p.Leader == metadata.NoLeader || len(p.ISR) < min(p.MinISR(minISR), p.Factor())
 			if unwritable && slices.Contains(p.Replicas, g.cfg.Broker.NodeID) {
 				return true
 			}

@@ -63,14 +63,7 @@ const (
 // set explicitly, it fails while the cluster has too few brokers. A default factor is lowered instead,
 // and the controller raises it later.
 func (p *Plane) internalTopic(name string) (membership.Topic, error) {
-	image, brokers := p.Image(), 0
-	for _, other := range image.Brokers() {
-		// A broker without endpoints is a dedicated controller that an earlier release registered.
-		if len(other.Endpoints) > 0 && other.TakesReplicas() && image.NodeState(other.ID) != metadata.NodeDraining {
-			brokers++
-		}
-	}
-	cfg := p.cfg.Broker
+	cfg, brokers := p.cfg.Broker, p.Image().ReplicaHosts()
 	r := cfg.Topics.Internal[name]
 	if name == protocol.SchemasTopic {
 		r = cfg.Topics.Internal[protocol.ConsumerOffsetsTopic]

@@ -57,6 +57,14 @@ func (b *Broker) Declared(key string) (value int, ok bool) {
 	return int(f.Max), ok && f.Max > 0
 }
 
+// DeclaredMinISR returns the broker's min.insync.replicas, as Partition.MinISR takes it. A broker that declares none has Kafka's default.
+func (b *Broker) DeclaredMinISR() int {
+	if f, ok := b.feature(declaredPrefix + "min.insync.replicas"); ok {
+		return int(f.Max)
+	}
+	return 1
+}
+
 // DeclareHeartbeat returns the feature range that declares broker.heartbeat.interval.ms.
 func DeclareHeartbeat(interval time.Duration) FeatureRange {
 	return Declare(heartbeatKey, int((interval+heartbeatUnit-1)/heartbeatUnit))

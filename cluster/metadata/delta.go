@@ -253,9 +253,10 @@ func (d *Delta) setConfig(r ConfigResource, name string, value *string) error {
 	}
 	if d.owns.configs == nil {
 		d.owns.configs = make(map[ConfigResource]bool)
-		configs := make(map[ConfigResource]map[string]string, len(d.Next.configs)+1)
-		maps.Copy(configs, d.Next.configs)
-		d.Next.configs = configs
+		d.Next.configs = maps.Clone(d.Next.configs)
+		if d.Next.configs == nil {
+			d.Next.configs = map[ConfigResource]map[string]string{}
+		}
 	}
 	settings := d.Next.configs[r]
 	if !d.owns.configs[r] {

@@ -133,6 +133,14 @@ func (p *Partition) Target() []int32 { return idset.Without(p.Replicas, p.Removi
 // one, so a new replica does not count if it only replaces another.
 func (p *Partition) Factor() int { return len(p.Replicas) - min(len(p.Adding), len(p.Removing)) }
 
+// Settled returns the number of replicas without those that a reassignment is still adding.
+func (p *Partition) Settled() int { return len(p.Replicas) - len(p.Adding) }
+
+// MinISR returns min.insync.replicas of the partition, given the setting of its topic, which is 0 if nobody has set it.
+func (p *Partition) MinISR(setting int) int {
+	return cmp.Or(setting, protocol.DefaultMinISR(p.Settled()))
+}
+
 // NoLeader is the leader id of a partition that has no leader.
 const NoLeader int32 = -1
 

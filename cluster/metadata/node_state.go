@@ -75,3 +75,14 @@ const GonePrefix = "gone."
 // GoneNote names the balancer's note that a broker has been down for balancer.heal.delay.ms. It saves the next
 // controller from waiting for that broker again.
 func GoneNote(broker int32) string { return GonePrefix + strconv.Itoa(int(broker)) }
+
+// ReplicaHosts returns the number of brokers that can get replicas, including those that are down.
+func (m *MetadataImage) ReplicaHosts() (n int) {
+	for _, b := range m.Brokers() {
+		// A broker without endpoints is a dedicated controller that an earlier release registered.
+		if len(b.Endpoints) > 0 && b.TakesReplicas() && m.NodeState(b.ID) != NodeDraining {
+			n++
+		}
+	}
+	return n
+}

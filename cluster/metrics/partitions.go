@@ -31,7 +31,7 @@ var problemNames = [problems]string{"offline", "under_min_isr", "under_replicate
 // problemsOf returns the problems of a partition according to the cluster metadata.
 func problemsOf(p *metadata.Partition, minISR int, preferred []int32) (found [problems]bool) {
 	found[offline] = p.Leader == metadata.NoLeader
-	found[underMinISR] = len(p.ISR) < min(minISR, p.Factor())
+	found[underMinISR] = len(p.ISR) < min(p.MinISR(minISR), p.Factor())
 	found[underReplicated] = len(p.ISR) < p.Factor()
 	found[notPreferred] = !found[offline] && len(preferred) > 0 && p.Leader != preferred[0]
 	return found

@@ -42,7 +42,7 @@ type Sources struct {
 	Partitions bool
 	// GroupLag computes the lag of the groups that this broker coordinates.
 	GroupLag func(context.Context, func(*lag.GroupLag)) error
-	// MinISR returns the effective min.insync.replicas of a topic.
+	// MinISR returns min.insync.replicas of a topic, as metadata.Partition.MinISR takes it.
 	MinISR func(*metadata.Topic) int
 	// ActiveController reports whether this node is the active controller.
 	ActiveController func() bool

@@ -16,7 +16,7 @@ const minISRKey = "min.insync.replicas"
 func (g *Guard) inEmergency(t *metadata.Topic) bool {
 	minISR := 1
 	for _, b := range g.original {
-		n, _ := strconv.Atoi(b.after.Value(t.Configs, minISRKey)) // it has been validated
+		n, _ := strconv.Atoi(values{b.after, t.Configs, t.Partitions[0].Settled()}.get(minISRKey)) // it has been validated
 		minISR = max(minISR, n)
 	}
 	for i, p := range t.Partitions {

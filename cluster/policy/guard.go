@@ -85,9 +85,10 @@ func (g *Guard) admitTopic(r metadata.ConfigResource, after map[string]string, a
 	}
 	for _, b := range g.brokers {
 		if exists {
-			err = cmp.Or(err, g.checkChangedValues(r.Name, values{b.after, g.settings(r)}, values{b.after, after}, g.inEmergency(t)))
-		} else {
-			err = cmp.Or(err, g.checkValues(r.Name, values{b.after, after}))
+			n := t.Partitions[0].Settled()
+			err = cmp.Or(err, g.checkChangedValues(r.Name, values{b.after, g.settings(r), n}, values{b.after, after, n}, g.inEmergency(t)))
+		} else if len(added) > 0 {
+			err = cmp.Or(err, g.checkValues(r.Name, values{b.after, after, added[0].Partition.Settled()}))
 		}
 	}
 	if err != nil {
@@ -113,8 +114,8 @@ func (g *Guard) admitDefaults(r metadata.ConfigResource, after map[string]string
 			continue
 		}
 		for t := range g.image.Topics() {
-			own := g.settings(metadata.TopicResource(t.Name))
-			if err := g.checkChangedValues(t.Name, values{b.before, own}, values{b.after, own}, emergency); err != nil {
+			own, n := g.settings(metadata.TopicResource(t.Name)), t.Partitions[0].Settled()
+			if err := g.checkChangedValues(t.Name, values{b.before, own, n}, values{b.after, own, n}, emergency); err != nil {
 				return err
 			}
 		}
@@ -136,7 +137,7 @@ func (g *Guard) admitBackupRetention(r metadata.ConfigResource, after map[string
 	}
 	for t := range g.image.Topics() {
 		own := g.settings(metadata.TopicResource(t.Name))
-		hasBackup := func(i inheritance) bool { return values{i.after, own}.backup() == configs.Protected }
+		hasBackup := func(i inheritance) bool { return values{inherited: i.after, own: own}.backup() == configs.Protected }
 		err := CheckUnprotected(g.image, t.Name, "get less of "+configs.BackupRetention+", which keeps its deleted records")
 		if err != nil && slices.ContainsFunc(g.brokers, hasBackup) {
 			return err

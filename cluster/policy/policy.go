@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kserver/cluster/configs"
@@ -153,9 +154,16 @@ func (r *rules) countReplicas() map[int32]int {
 type values struct {
 	inherited configs.Inherited
 	own       map[string]string
+	replicas  int // of its first partition
 }
 
-func (v values) get(key string) string { return v.inherited.Value(v.own, key) }
+func (v values) get(key string) string {
+	value := v.inherited.Value(v.own, key)
+	if key == minISRKey && value == "" {
+		return strconv.Itoa(protocol.DefaultMinISR(v.replicas))
+	}
+	return value
+}
 
 func (v values) retention() retention.Limits {
 	deciding := make(map[string]string, len(retention.Keys))
@@ -233,7 +241,7 @@ func Outside(image *metadata.MetadataImage) (found []string) {
 		note(r.checkFactor(t.Name, factor))
 		for _, key := range r.restricted {
 			for _, b := range brokers {
-				note(r.checkValue(t.Name, values{b.after, t.Configs}, key))
+				note(r.checkValue(t.Name, values{b.after, t.Configs, t.Partitions[0].Settled()}, key))
 			}
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // Settings holds the topic configuration that applies to a topic's partitions.
 type Settings struct {
 	Log    engine.LogConfig
-	MinISR int // min.insync.replicas
+	MinISR int // min.insync.replicas, as metadata.Partition.MinISR takes it
 	// ThrottledLeaders and ThrottledFollowers list the replicas whose replication is throttled.
 	ThrottledLeaders, ThrottledFollowers configs.Replicas
 	// Schemas says which schemas produced records must name.
@@ -134,7 +134,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	index := p.TopicPartition().Partition
 	l := Leadership{
 		Leader: to.Leader, LeaderEpoch: to.LeaderEpoch, IsLeader: to.Leader == m.cfg.NodeID,
-		Replicas: len(to.Replicas), ISR: len(to.ISR), MinISR: s.MinISR,
+		Replicas: len(to.Replicas), ISR: len(to.ISR), MinISR: to.MinISR(s.MinISR),
 		LeaderThrottled: s.ThrottledLeaders.Has(index, m.cfg.NodeID), FollowerThrottled: s.ThrottledFollowers.Has(index, m.cfg.NodeID),
 		Arriving: m.arriving(p, to), Mirror: s.mirrored(index),
 	}

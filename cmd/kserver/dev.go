@@ -69,7 +69,7 @@ func newDevCommand(environ []string) *cobra.Command {
 		if *size < 1 || *size > devMaxNodes {
 			return usageError{fmt.Errorf("--nodes %d: give 1 to %d", *size, devMaxNodes)}
 		}
-		settings, err := devSettings(config, *size, devEnviron(environ)) // before KSERVER_CONFIG is read: it is a real node's file
+		settings, err := devSettings(config, devEnviron(environ)) // before KSERVER_CONFIG is read: it is a real node's file
 		if err != nil {
 			return usageError{err}
 		}

@@ -13,24 +13,21 @@ var devOwnKeys = []string{
 	"log.dirs", "log.dir", "metadata.log.dir", "log.journal.dir", "remote.log.cache.dir",
 }
 
-// devSettings returns the flags that all nodes share: the user's settings, and the defaults for a cluster of this size.
-func devSettings(config *configFlags, size int, environ []string) (args []string, err error) {
+// devSettings returns the flags that all nodes share: the user's settings, and a default for groups that start quickly.
+func devSettings(config *configFlags, environ []string) (args []string, err error) {
+	const rebalanceDelay = "group.initial.rebalance.delay.ms"
 	given, _, err := config.gather(environ)
 	if err != nil {
 		return nil, err
 	}
-	replicas := min(size, 3)
-	defaults := map[string]int{
-		"default.replication.factor": replicas, "min.insync.replicas": max(replicas-1, 1), "group.initial.rebalance.delay.ms": 0,
-	}
+	args = []string{"--" + rebalanceDelay + "=0"}
 	for _, s := range given {
 		if slices.Contains(devOwnKeys, s.Key) {
 			return nil, fmt.Errorf("%s: kserver dev chooses %s itself; remove the setting, or run kserver without dev", s.Where, s.Key)
 		}
-		delete(defaults, s.Key)
-	}
-	for key, value := range defaults {
-		args = append(args, fmt.Sprint("--", key, "=", value))
+		if s.Key == rebalanceDelay {
+			args = nil
+		}
 	}
 	for _, override := range config.overrides {
 		args = append(args, "--override="+override)

@@ -97,6 +97,8 @@ type evaluation struct {
 	waiting map[string]*waiters
 	// commitAlone counts the partitions with three or more replicas whose min.insync.replicas is 1.
 	commitAlone int
+	// singleReplica counts the partitions with one replica.
+	singleReplica int
 	// lockedOut lists the nodes that could not log in to the others again.
 	lockedOut []int32
 }
@@ -157,6 +159,9 @@ func (e *evaluation) addPartition(p *Partition) {
 	factor, minISR := p.needs()
 	if p.MinISR == 1 && factor >= 3 {
 		e.commitAlone++
+	}
+	if factor == 1 {
+		e.singleReplica++
 	}
 	if inSync < minISR {
 		e.health.UnderMinISR.Add(p.Partition)

@@ -33,7 +33,7 @@ func (e *evaluation) addWaiting(p *Partition) {
 	}
 }
 
-// judgeWaits says why partitions wait and how the operator can end that, and warns of the setting that makes waits likely.
+// judgeWaits says why partitions wait and how the operator can end that, and warns of the settings that make waits likely.
 func (e *evaluation) judgeWaits() {
 	h := &e.health
 	for _, reason := range slices.Sorted(maps.Keys(e.waiting)) {
@@ -47,6 +47,10 @@ func (e *evaluation) judgeWaits() {
 	if e.commitAlone > 0 {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("%s three or more replicas, but min.insync.replicas=1. If their brokers fail one after "+
 			"another, they stay offline until the last one is back: set it to 2", count(e.commitAlone, "partition has", "partitions have")))
+	}
+	if brokers := len(e.Brokers); e.singleReplica > 0 && brokers > 1 {
+		h.Warnings = append(h.Warnings, fmt.Sprintf("%s a single replica, which is offline while its broker is down, and lost with its disk: "+
+			"run `kserver topic alter --all --replicas %d`", count(e.singleReplica, "partition has", "partitions have"), min(brokers, 3)))
 	}
 }
 

@@ -17,8 +17,8 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Settings of all nodes, with Kafka's keys, such as "log.retention.hours: 24". By default, topics get up to three replicas, and
-# min.insync.replicas is 2 with three replicas. Pass secrets through extraEnv or extraVolumes, as ${env:NAME} or ${dir:PATH:FILE}.
+# Settings of all nodes, with Kafka's keys, such as "log.retention.hours: 24". Pass secrets through extraEnv or extraVolumes,
+# as ${env:NAME} or ${dir:PATH:FILE}.
 config: {}
 
 brokers:

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/control/controller"
 )
 
@@ -62,7 +61,7 @@ func createdTopic(b *Broker, version int16, result controller.TopicResult) kmsg.
 	}
 	out.TopicID, out.NumPartitions = t.ID, int32(len(t.Partitions))
 	out.ReplicationFactor = int16(len(t.Partitions[0].Replicas))
-	for _, e := range configs.DescribeTopic(b.Live.Current(), t.Name, t.Configs) {
+	for _, e := range topicEntries(b, t) {
 		out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{
 			Name: e.Name, Value: e.Value, ReadOnly: e.ReadOnly, Source: int8(e.Source), IsSensitive: e.Sensitive,
 		})

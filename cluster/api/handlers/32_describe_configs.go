@@ -66,7 +66,7 @@ func describeResource(b *Broker, rr *kmsg.DescribeConfigsRequestResource) ([]con
 		if err := checkBrokerName(rr.ResourceName, b.Configs.NodeID, "expected %d or empty string, but received %s"); err != nil {
 			return nil, err
 		}
-		entries := configs.DescribeBroker(b.Live.Current())
+		entries := configs.FitReplication(configs.DescribeBroker(b.Live.Current()), image.ReplicaHosts())
 		if a := b.Configs.Authorizer; a != nil && slices.Contains(rr.ConfigNames, configs.AllowEveryone) {
 			entries = append(entries, configs.Entry{
 				Name: configs.AllowEveryone, Value: new(strconv.FormatBool(a.Open)),
@@ -106,7 +106,12 @@ func describeTopicConfigs(b *Broker, image *metadata.MetadataImage, name string)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicOrPartition}
 	}
-	return configs.DescribeTopic(b.Live.Current(), t.Name, t.Configs), nil
+	return topicEntries(b, t), nil
+}
+
+// topicEntries returns the settings of a topic.
+func topicEntries(b *Broker, t *metadata.Topic) []configs.Entry {
+	return configs.FitReplication(configs.DescribeTopic(b.Live.Current(), t.Name, t.Configs), t.Partitions[0].Settled())
 }
 
 // checkBrokerName checks that a resource names this broker.

@@ -38,7 +38,7 @@ type Config struct {
 	Now   func() time.Time
 	// TakesReplicas reports whether new replicas may be placed on a broker.
 	TakesReplicas func(*metadata.Broker) bool
-	// MinISR returns the highest min.insync.replicas that any node applies to a topic.
+	// MinISR is elect.Settings.StrictestMinISR.
 	MinISR func(*metadata.MetadataImage, *metadata.Topic) int
 	// ReturnsLeaders is auto.leader.rebalance.enable.
 	ReturnsLeaders bool

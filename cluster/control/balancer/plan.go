@@ -193,7 +193,7 @@ func (s *survey) describe(p *plan) (cluster planner.Cluster, ids []metadata.Part
 func (s *survey) describeOutOfSync(in *planner.Partition, t *metadata.Topic, p *metadata.Partition) {
 	for _, id := range in.Replicas {
 		if !slices.Contains(p.ISR, id) {
-			in.OutOfSync, in.MinISR = append(in.OutOfSync, id), s.minISR(s.image, t)
+			in.OutOfSync, in.MinISR = append(in.OutOfSync, id), p.MinISR(s.minISR(s.image, t))
 		}
 		if slices.Contains(s.disksLost, id) && onFailedDisk(s.image, p, slices.Index(p.Replicas, id)) {
 			in.Lost = append(in.Lost, id)

@@ -64,6 +64,9 @@ type Config struct {
 	// request does not specify them. Default 1, minimum 1.
 	NumPartitions     int32
 	ReplicationFactor int16
+	// FitFactor is true if ReplicationFactor was not set explicitly. A topic then starts with fewer replicas if there are
+	// fewer brokers, and gets the others as brokers join.
+	FitFactor bool
 	// DisableDelete refuses to delete topics (delete.topic.enable=false).
 	DisableDelete bool
 	// ValidateTopic validates the configs of a new topic. Its error, usually a *protocol.Error, is
@@ -74,8 +77,7 @@ type Config struct {
 	// Unclean reports whether a topic allows unclean leader elections
 	// (unclean.leader.election.enable). If nil, no topic does.
 	Unclean func(image *metadata.MetadataImage, t *metadata.Topic) bool
-	// MinISR returns the ISR size that a topic needs to commit records (min.insync.replicas). If nil,
-	// the size is 1.
+	// MinISR is as in elect.Settings. If nil, min.insync.replicas is 1.
 	MinISR func(image *metadata.MetadataImage, t *metadata.Topic) int
 	// SessionTimeout is how long a broker may send no heartbeat before it is fenced
 	// (broker.session.timeout.ms). Default 1.5 s.

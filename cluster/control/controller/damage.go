@@ -225,7 +225,7 @@ func (p *damagePlan) whyNeeded(d damagedReplica) string {
 			return fmt.Sprintf("the replica on broker %d is not in sync", id)
 		}
 	}
-	if minISR := p.c.settings.StrictestMinISR(p.Image, d.topic); !d.Unusable && others < minISR {
+	if minISR := d.partition.MinISR(p.c.settings.StrictestMinISR(p.Image, d.topic)); !d.Unusable && others < minISR {
 		return fmt.Sprintf("min.insync.replicas is %d, so producers would be blocked: lower it, or add a replica", minISR)
 	}
 	return ""

@@ -9,7 +9,6 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/policy"
-	"kserver/internal/placement"
 	"kserver/internal/retention"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -155,8 +154,10 @@ func (c *Controller) planNewMirror(
 ) ([]metadata.Record, *protocol.Error) {
 	create := CreatableTopic{Name: want.Name, NumPartitions: want.Partitions, ReplicationFactor: l.Settings.ReplicationFactor}
 	if create.ReplicationFactor == 0 {
-		brokers := pl.count(placement.Active) + pl.count(placement.Fenced)
-		create.ReplicationFactor = max(c.cfg.ReplicationFactor, int16(min(want.Replicas, brokers)))
+		create.ReplicationFactor = -1
+		if asSource := int16(min(want.Replicas, pl.open())); asSource > c.cfg.ReplicationFactor {
+			create.ReplicationFactor = asSource
+		}
 	}
 	settings := maps.Collect(maps.All(l.Settings.Configs))
 	if want.Name == protocol.SchemasTopic { // the link's own settings are meant for the topics of applications
@@ -184,7 +185,8 @@ func (c *Controller) planNewMirror(
 	for _, p := range t.Partitions {
 		p.LeaderEpoch = m.FirstEpoch
 	}
-	return appendTopic([]metadata.Record{m.Record(t.ID), metadata.MirrorCurrentRecord(t.ID, m.SinceMs)}, t), nil
+	records := appendTopic([]metadata.Record{m.Record(t.ID), metadata.MirrorCurrentRecord(t.ID, m.SinceMs)}, t)
+	return append(records, c.noteGrowing(image, &create, t)...), nil
 }
 
 // nextMirrorState holds the only steps that a mirror can take.

@@ -68,7 +68,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 			}
 			outcomes = append(outcomes, o)
 		}
-		return slices.Concat(records, moveNotes, noteFewerReplicas(image, records), c.balancer.TakeOverMoves(image, records), pinned.Records())
+		return slices.Concat(records, moveNotes, noteChosenFactor(image, records), c.balancer.TakeOverMoves(image, records), pinned.Records())
 	}
 	c.executeOperation(timeout, &operation{plan: plan, elects: true}, func(err error) {
 		if err != nil {

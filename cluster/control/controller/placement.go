@@ -114,6 +114,9 @@ func (pl *placer) count(state placement.State) (n int) {
 	return n
 }
 
+// open returns the number of brokers that take replicas.
+func (pl *placer) open() int { return pl.count(placement.Active) + pl.count(placement.Fenced) }
+
 // candidates returns the brokers for partitions with factor replicas. Those that are held back get one only if the others are too few,
 // and then do not lead.
 func (pl *placer) candidates(factor int) []placement.Broker {
@@ -142,7 +145,7 @@ func (pl *placer) add(t *metadata.Topic, count, factor int) ([]*metadata.Partiti
 	refuse := func(format string, args ...any) ([]*metadata.Partition, *protocol.Error) {
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor, format, args...)
 	}
-	switch total := pl.count(placement.Active) + pl.count(placement.Fenced); {
+	switch total := pl.open(); {
 	case factor <= 0:
 		return refuse("Invalid replication factor %d: the replication factor must be positive.", factor)
 	case factor > total && pl.image.HasNodeIn(metadata.NodeDraining):

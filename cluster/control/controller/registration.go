@@ -119,7 +119,7 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 			c.register(req, func(r *kmsg.BrokerRegistrationResponse) { done(r) })
 		case *kmsg.BrokerHeartbeatRequest:
 			c.commitLosses(req, func(r *kmsg.BrokerHeartbeatResponse) { done(r) })
-			c.growInternalTopics()
+			c.growTopics()
 		case *kmsg.AlterPartitionRequest:
 			c.alterPartition(req, func(r *kmsg.AlterPartitionResponse) { done(r) })
 		case *kmsg.AllocateProducerIDsRequest:

@@ -161,7 +161,7 @@ func (c *Controller) Cluster(image *metadata.MetadataImage) *health.Cluster {
 			for i, p := range t.Partitions {
 				if !yield(health.Partition{
 					Partition: operations.Partition{Topic: t.Name, Index: int32(i)}, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
-					Adding: len(p.Adding), Removing: len(p.Removing), MinISR: minISR,
+					Adding: len(p.Adding), Removing: len(p.Removing), MinISR: p.MinISR(minISR),
 				}) {
 					return
 				}

@@ -32,6 +32,8 @@ type term struct {
 	removedVoters map[int32]bool
 	// fenceChanged is when a broker was last fenced or unfenced, on the Controller.awake clock.
 	fenceChanged time.Time
+	// grown is true if no topic has noteGrows. It spares growTopics the search.
+	grown bool
 	// reconciled is true once reconcileInherited has run.
 	reconciled         bool
 	sessionCheck, tick serial.Timer

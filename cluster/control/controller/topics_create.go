@@ -117,7 +117,8 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 			continue
 		}
 		results = append(results, TopicResult{Name: t.Name, Topic: created})
-		if records = append(records, planned...); len(t.Assignments) > 0 {
+		records = append(append(records, planned...), c.noteGrowing(image, t, created)...)
+		if len(t.Assignments) > 0 {
 			pinned.Add(created, 0, int32(len(created.Partitions)))
 		}
 	}
@@ -249,6 +250,9 @@ func (c *Controller) planPartitions(image *metadata.MetadataImage, pl *placer, t
 	}
 	if factor == -1 {
 		factor = c.cfg.ReplicationFactor
+		if c.cfg.FitFactor {
+			factor = int16(max(1, min(int(factor), pl.open())))
+		}
 	}
 	placed, err := pl.add(&metadata.Topic{Configs: configs}, int(count), int(factor))
 	if err == errTooLarge {

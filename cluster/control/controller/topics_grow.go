@@ -11,7 +11,8 @@ import (
 	"kserver/internal/placement"
 )
 
-// An internal topic with fewer replicas than the brokers' configs require grows in these steps:
+// An internal topic with fewer replicas than the brokers' configs require grows in these steps. So does a topic that was created
+// with the default replication factor while there were too few brokers (noteGrows).
 //
 //  1. addReplicas starts ordinary reassignments. New replicas count toward min.insync.replicas at
 //     once, so it first lowers that config to the old number of replicas, if it is higher.
@@ -31,37 +32,60 @@ const (
 	maxGrownPartitions = 1000
 )
 
-// grownTopics lists the topics that may grow.
-var grownTopics = append(slices.Clone(configs.InternalTopics), configs.SchemasTopic)
+// internalTopics lists the topics that grow to a factor that the brokers declare.
+var internalTopics = append(slices.Clone(configs.InternalTopics), configs.SchemasTopic)
 
 // isGrown reports whether the controller adds replicas to t. It also finishes what it has begun.
 func isGrown(image *metadata.MetadataImage, t *metadata.Topic) bool {
-	return t.Internal || holdsRegistry(image, t) || t.Name == configs.SchemasTopic.Name && image.TopicNotes(t).Has(noteMinISRBefore)
+	notes := image.TopicNotes(t)
+	return t.Internal || holdsRegistry(image, t) || notes.Has(noteGrows) || notes.Has(noteMinISRBefore)
 }
 
-// growInternalTopics takes the next step for each internal topic. It runs after every heartbeat.
-func (c *Controller) growInternalTopics() {
-	if c.term == nil {
-		return
-	}
-	for _, keys := range grownTopics {
+// growTopics takes the next step for each topic that grows. It runs after every heartbeat. Every prefix of a step's
+// records is safe, so they may take several batches.
+func (c *Controller) growTopics() {
+	for _, keys := range internalTopics {
+		if c.term == nil {
+			return
+		}
 		if t, ok := c.draft.Topic(keys.Name); ok && isGrown(c.draft, t) {
-			// Every prefix of the records is safe, so they may take several batches.
-			c.carryOut("grow "+t.Name, func(plan *elect.Plan) []metadata.Record { return c.planGrowth(plan, t, keys) })
+			c.carryOut("grow "+t.Name, func(plan *elect.Plan) []metadata.Record { return c.planInternalGrowth(plan, t, keys) })
 		}
 	}
+	if c.term != nil && !c.grown {
+		c.carryOut("grow topics", c.planGrowth)
+	}
 }
 
-func (c *Controller) planGrowth(plan *elect.Plan, t *metadata.Topic, keys configs.InternalTopic) []metadata.Record {
+func (c *Controller) planInternalGrowth(plan *elect.Plan, t *metadata.Topic, keys configs.InternalTopic) []metadata.Record {
 	image := plan.Image
 	notes := image.TopicNotes(t)
-	if before, lowered := notes.Values[noteMinISRBefore]; lowered {
-		return c.restoreMinISR(image, t, notes, before)
-	}
 	if records := c.addReplicas(plan, t, notes, minDeclared(image, keys.FactorKey)); len(records) > 0 || keys.MinISRKey == "" {
 		return records
 	}
 	return c.raiseMinISR(t, notes, minDeclared(image, keys.MinISRKey))
+}
+
+// planGrowth returns the next step of the topics that have noteGrows. A topic loses the note when it has all its replicas.
+func (c *Controller) planGrowth(plan *elect.Plan) (records []metadata.Record) {
+	c.grown = true
+	for t := range plan.Image.Topics() {
+		notes := plan.Image.TopicNotes(t)
+		factor, err := strconv.Atoi(notes.Values[noteGrows])
+		if err != nil {
+			continue
+		}
+		c.grown = false
+		if notes.Has(noteMinISRBefore) || slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Settled() < factor }) {
+			records = append(records, c.addReplicas(plan, t, notes, min(factor, len(plan.Image.Brokers())))...)
+		} else {
+			records = append(records, notes.Remove(noteGrows))
+		}
+		if len(records) >= maxGrownPartitions {
+			break
+		}
+	}
+	return records
 }
 
 // minDeclared returns the lowest value that any broker has declared for key. Brokers create the internal
@@ -81,8 +105,11 @@ func minDeclared(image *metadata.MetadataImage, key string) (lowest int) {
 }
 
 // addReplicas starts reassignments that add replicas to the partitions that have fewer than factor
-// replicas. It skips partitions that are already being reassigned.
+// replicas. It skips partitions that are already being reassigned. If it has lowered min.insync.replicas, it first restores that.
 func (c *Controller) addReplicas(plan *elect.Plan, t *metadata.Topic, notes metadata.Notes, factor int) []metadata.Record {
+	if before, lowered := notes.Values[noteMinISRBefore]; lowered {
+		return c.restoreMinISR(plan.Image, t, notes, before)
+	}
 	if !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) < factor }) {
 		return nil
 	}
@@ -114,7 +141,7 @@ func (c *Controller) addReplicas(plan *elect.Plan, t *metadata.Topic, notes meta
 		fewest = min(fewest, len(p.Replicas))
 		moves = append(moves, plan.BeginReassignment(t, int32(i), target))
 	}
-	c.log.Info("adding replicas to an internal topic", "topic", t.Name, "partitions", len(moves), "replication.factor", factor)
+	c.log.Info("adding replicas to a topic", "topic", t.Name, "partitions", len(moves), "replication.factor", factor)
 	if minISR <= fewest {
 		return moves
 	}
@@ -149,7 +176,7 @@ func (c *Controller) restoreMinISR(image *metadata.MetadataImage, t *metadata.To
 	}
 	minISR := c.settings.StrictestMinISR(image, &restored)
 	for _, p := range t.Partitions {
-		if p.Reassigning() && len(p.ISR) < min(minISR, len(p.Replicas)) {
+		if p.Reassigning() && len(p.ISR) < min(p.MinISR(minISR), len(p.Replicas)) {
 			return nil
 		}
 	}

@@ -170,3 +170,69 @@ func TestGrowthObeysOperator(t *testing.T) {
 	g.catchUp()
 	g.expect(3, 3, "1")
 }
+
+// newGrowingDefault has an ordinary topic that was created with the given factor while there was one broker.
+func newGrowingDefault(t *testing.T, factor int16, minISR int) *growing {
+	g := &growing{t: t, now: clock.NewManual(time.Unix(1_000_000, 0)), keys: configs.InternalTopic{Name: "orders"}, minISR: minISR}
+	cfg := testConfig()
+	cfg.Clock, cfg.Dedicated, cfg.ReplicationFactor, cfg.FitFactor = g.now, true, 3, true
+	cfg.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 0 }
+	g.stepped = newStepped(t, cfg, g.broker(1, "a"))
+	g.CreateTopics(time.Hour, []CreatableTopic{{Name: "orders", NumPartitions: 2, ReplicationFactor: factor}}, false, nil, func([]TopicResult) {})
+	g.expect(1, 1, "")
+	return g
+}
+
+func TestDefaultFactorGrows(t *testing.T) {
+	for minISR, lowered := range map[int]string{0: "", 1: "", 2: "1"} {
+		g := newGrowingDefault(t, -1, minISR)
+		g.apply(g.broker(2, "b"))
+		g.expect(2, 1, lowered)
+		g.catchUp()
+		g.expect(2, 2, "")
+		g.apply(g.broker(3, "c"), g.broker(4, "c"))
+		g.expect(3, 2, "")
+		g.catchUp()
+		g.expect(3, 3, "")
+		if notes := g.draft.TopicNotes(g.topic()).Names(); len(notes) > 0 || !g.grown {
+			t.Errorf("the grown topic has the notes %v, and the search has ended: %t", notes, g.grown)
+		}
+	}
+}
+
+func TestChosenFactorDoesNotGrow(t *testing.T) {
+	g := newGrowingDefault(t, 1, 0)
+	g.apply(g.broker(2, "b"), g.broker(3, "c"))
+	g.expect(1, 1, "")
+
+	for _, chosen := range [][]int32{nil, {1}} { // a cancellation, and fewer replicas
+		g = newGrowingDefault(t, -1, 0)
+		g.apply(g.broker(2, "b"))
+		g.expect(2, 1, "")
+		g.reassign(chosen)
+		g.apply(g.broker(3, "c"))
+		g.expect(1, 1, "")
+	}
+}
+
+// An ELR stops the leader's commits, so a controller without a setting must not form one where the brokers are told to commit alone.
+func TestControllerFollowsTheBrokersMinISR(t *testing.T) {
+	for declared, wantELR := range map[int]int{0: 1, 1: 0, 2: 1} {
+		g := newGrowingDefault(t, -1, declared)
+		g.apply(g.broker(2, "b"), g.broker(3, "c"), &metadata.FeatureLevelRecord{Name: metadata.EligibleReplicasFeature, Level: 1})
+		g.expect(3, 1, map[int]string{2: "1"}[declared])
+		g.catchUp()
+		g.expect(3, 3, "")
+		leader := g.topic().Partitions[0].Leader
+		for _, isr := range [][]int32{{leader, leader%3 + 1}, {leader}} {
+			change, _, err := g.newPlan().AlterISR(g.topic(), 0, isr, slices.Repeat([]int64{-1}, len(isr)), 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			g.apply(change)
+		}
+		if p := g.topic().Partitions[0]; len(p.ELR) != wantELR {
+			t.Errorf("the brokers declare %d: %+v", declared, p)
+		}
+	}
+}

@@ -7,9 +7,11 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// These notes of an internal topic hold the state for adding replicas to it (see topics_grow.go): the
+// These notes of a topic hold the state for adding replicas to it (see topics_grow.go): the
 // progress so far, and the operator decisions that the controller must not undo.
 const (
+	// noteGrows holds the replication factor that an ordinary topic has yet to reach.
+	noteGrows = "grows.to"
 	// noteMinISRBefore exists while addReplicas keeps min.insync.replicas low. It holds the original value.
 	noteMinISRBefore = "min.insync.replicas.before"
 	// noteMinISRChosen records that an operator has set or removed the topic's min.insync.replicas.
@@ -29,22 +31,39 @@ func withoutLastNotes(records []metadata.Record) []metadata.Record {
 	return records
 }
 
+// noteGrowing returns the note for a new topic that has got fewer replicas than the default, if it asked for the default.
+func (c *Controller) noteGrowing(image *metadata.MetadataImage, asked *CreatableTopic, t *metadata.Topic) []metadata.Record {
+	factor := int(c.cfg.ReplicationFactor)
+	if asked.ReplicationFactor != -1 || len(asked.Assignments) > 0 || len(t.Partitions[0].Replicas) >= factor {
+		return nil
+	}
+	c.grown = false
+	return []metadata.Record{image.TopicNotes(t).Set(noteGrows, strconv.Itoa(factor))}
+}
+
 func declinedNote(broker int32) string { return noteDeclined + strconv.Itoa(int(broker)) }
 
-// noteFewerReplicas returns the notes to write together with an operator's reassignments. If the
-// reassignments remove replicas from an internal topic, or cancel the addition of replicas, the topic
-// later gets replicas only on brokers that join afterwards. This keeps a drained broker empty.
-func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record) (records []metadata.Record) {
+// noteChosenFactor returns the notes to write together with an operator's reassignments. An ordinary topic whose
+// replication factor they change stops growing. If they remove replicas from an internal topic, or cancel the addition
+// of replicas, the topic later gets replicas only on brokers that join afterwards. This keeps a drained broker empty.
+func noteChosenFactor(image *metadata.MetadataImage, changes []metadata.Record) (records []metadata.Record) {
 	noted := map[metadata.UUID]bool{}
 	for _, r := range changes {
 		change := r.(*metadata.PartitionChangeRecord)
 		t, _ := image.TopicByID(change.TopicID)
-		p := t.Partitions[change.Index]
-		if !isGrown(image, t) || noted[t.ID] || len(change.Replicas)-len(change.Removing) >= len(p.Replicas)-len(p.Removing) {
+		p, notes := t.Partitions[change.Index], image.TopicNotes(t)
+		added := len(change.Replicas) - len(change.Removing) - len(p.Target())
+		if noted[t.ID] || added == 0 {
+			continue
+		}
+		if notes.Has(noteGrows) {
+			noted[t.ID], records = true, append(records, notes.Set(noteGrows, "1"))
+			continue
+		}
+		if added > 0 || !isGrown(image, t) {
 			continue
 		}
 		noted[t.ID] = true
-		notes := image.TopicNotes(t)
 		for _, b := range image.Brokers() {
 			if !notes.Has(declinedNote(b.ID)) {
 				records = append(records, notes.Set(declinedNote(b.ID), ""))
@@ -57,7 +76,7 @@ func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record)
 // forgetDeclined removes the notes about a broker that is being unregistered, because a later broker
 // with the same id is a different broker.
 func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []metadata.Record) {
-	for _, keys := range grownTopics {
+	for _, keys := range internalTopics {
 		if t, ok := image.Topic(keys.Name); ok {
 			if notes := image.TopicNotes(t); notes.Has(declinedNote(broker)) {
 				records = append(records, notes.Remove(declinedNote(broker)))
@@ -68,7 +87,7 @@ func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []meta
 }
 
 // noteChosenMinISR returns the notes to write together with an operator's config change. If the change
-// covers min.insync.replicas of an internal topic, the controller no longer adjusts that config by
+// covers min.insync.replicas of a topic that grows, the controller no longer adjusts that config by
 // itself.
 func noteChosenMinISR(image *metadata.MetadataImage, a *ConfigAlteration) []metadata.Record {
 	t, ok := image.Topic(a.Resource.Name)

@@ -8,9 +8,23 @@ import (
 	"kserver/protocol"
 )
 
-// minISR returns the size of the ISR that the partition needs to commit records.
+// minISR returns the size of the ISR that the partition needs to commit records. A controller without a setting
+// never asks for more than the broker of a replica does, because an ELR keeps the leader from committing.
 func (pc *partitionChange) minISR() int {
-	return min(pc.plan.settings.MinISR(pc.image, pc.topic), pc.Factor())
+	setting := pc.plan.settings.MinISR(pc.image, pc.topic)
+	commitsAlone := func(id int32) bool {
+		b, registered := pc.image.Broker(id)
+		return registered && b.DeclaredMinISR() == 1
+	}
+	if setting == 0 && slices.ContainsFunc(pc.Replicas, commitsAlone) {
+		return 1
+	}
+	return min(pc.MinISR(setting), pc.Factor())
+}
+
+// strictestMinISR returns the highest min.insync.replicas that any node applies to the partition.
+func (pc *partitionChange) strictestMinISR() int {
+	return pc.MinISR(pc.plan.settings.StrictestMinISR(pc.image, pc.topic))
 }
 
 // AlterISR sets the ISR that the leader proposes, and also returns the partition's next state. epochs has the broker
@@ -63,7 +77,7 @@ func (pc *partitionChange) dropSlow() {
 	}
 	sound := pc.Partition
 	sound.ISR = idset.Select(pc.ISR, func(id int32) bool { return pc.drawbacks(id) == 0 })
-	minISR := pc.plan.settings.StrictestMinISR(pc.image, pc.topic)
+	minISR := pc.strictestMinISR()
 	pc.keepInISR(func(id int32) bool {
 		return id == pc.Leader || !pc.plan.evidence.Slow().Excludes(pc.image, pc.id(), &sound, id, minISR)
 	})
@@ -74,5 +88,5 @@ func (pc *partitionChange) refusesSlow(id int32, isr []int32) bool {
 	proposed := pc.Partition
 	proposed.ISR = isr
 	return pc.plan.evidence.Slow().Has(id) &&
-		pc.plan.evidence.Slow().Excludes(pc.image, pc.id(), &proposed, id, pc.plan.settings.StrictestMinISR(pc.image, pc.topic))
+		pc.plan.evidence.Slow().Excludes(pc.image, pc.id(), &proposed, id, pc.strictestMinISR())
 }

@@ -74,7 +74,7 @@ func (pc *partitionChange) copiesToKeep() int {
 	if len(pc.Adding) < len(pc.Removing) {
 		return remaining
 	}
-	n := min(pc.plan.settings.StrictestMinISR(pc.image, pc.topic), remaining)
+	n := min(pc.strictestMinISR(), remaining)
 	if len(idset.Select(pc.Removing, pc.freeOf(onFullDisk))) < len(pc.Removing) {
 		// The others may be unable to catch up until moves have freed space. This one leaves as many copies as it found.
 		n = min(n, len(idset.Without(pc.ISR, pc.Adding...)))

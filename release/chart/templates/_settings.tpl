@@ -13,16 +13,12 @@
 {{/* The default settings and the user's, as a YAML map of texts. Takes root and role. */}}
 {{- define "kserver.userSettings" -}}
 {{- $values := .root.Values }}
-{{- $all := dict "default.replication.factor" (min 3 $values.brokers.replicas | toString) }}
 {{- /* A new cluster needs all its voters at once. Nodes that exit while they wait would restart at different times. */}}
-{{- $_ := set $all "initial.broker.registration.timeout.ms" "2147483647" }}
+{{- $all := dict "initial.broker.registration.timeout.ms" "2147483647" }}
 {{- range list $values.config (get $values (print .role "s")).config }}
   {{- range $key, $value := . }}
-    {{- if not (kindIs "invalid" $value) }}{{ $_ = set $all $key (include "kserver.text" $value) }}{{ end }}
+    {{- if not (kindIs "invalid" $value) }}{{ $_ := set $all $key (include "kserver.text" $value) }}{{ end }}
   {{- end }}
-{{- end }}
-{{- if not (hasKey $all "min.insync.replicas") }}
-  {{- $_ = set $all "min.insync.replicas" (ge (get $all "default.replication.factor" | atoi) 3 | ternary "2" "1") }}
 {{- end }}
 {{- toYaml $all }}
 {{- end }}

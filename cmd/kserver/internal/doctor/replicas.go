@@ -24,7 +24,7 @@ func replicas(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	inCluster := single > 0 || len(b.Quorum.Voters) > 1 || len(b.Quorum.Others) > 0
 	if inCluster && b.Roles.Controller && b.Topics.ReplicationFactor == 1 {
 		findings = append(findings, Finding{
-			Warning, "new topics", "they get a single replica by default", "set default.replication.factor=3 on every node, or 2 with two brokers",
+			Warning, "new topics", "they get a single replica by default", "remove default.replication.factor=1 from every node",
 		})
 	}
 	return findings

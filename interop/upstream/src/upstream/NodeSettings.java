@@ -69,6 +69,8 @@ public final class NodeSettings {
     private void behaveLikeKafka() {
         settings.putIfAbsent("broker.session.timeout.ms", "9000");
         settings.putIfAbsent("leader.imbalance.check.interval.seconds", "300");
+        settings.putIfAbsent("default.replication.factor", "1");
+        settings.putIfAbsent("min.insync.replicas", "1");
         settings.put("balancer.enable", "false");
         settings.put("replica.slow.exclusion.enable", "false");
     }
