@@ -28,8 +28,8 @@ func newDecommissionCommand(c *connection) *cobra.Command {
 	}
 	var id int32
 	var o drainOptions
-	check := o.addFlags(cmd, "rack placement or min.insync.replicas is weakened, a broker is short of disk space, "+
-		"or the node has records that an unclean election has lost", &id)
+	check := o.addFlags(cmd, "rack placement or min.insync.replicas is weakened, a broker is short of disk space "+
+		"or has a shorter retention, or the node has records that an unclean election has lost", &id)
 	waitForStop := cmd.Flags().Bool("wait-for-stop", false, "also wait until the node is stopped, and then unregister it")
 	ifExists := cmd.Flags().Bool("if-exists", false, "do not fail if the cluster has no such node")
 	cmd.RunE = c.admin(func(args []string) error {
@@ -157,7 +157,7 @@ func (m *decommission) check(ctx context.Context) error {
 			return err
 		}
 	}
-	r := review{risks: slices.Concat(m.layout.leaderless(m.moves), m.weakened)}
+	r := review{risks: slices.Concat(m.layout.leaderless(m.moves), m.weakened, m.cluster.shorterRetention(ctx, m.layout, m.moves))}
 	unchecked := m.force || len(shrinking(m.moves)) > 0 // by the controller, which would refuse
 	if unchecked || !m.layout.hasStates {
 		r.risks = append(r.risks, m.layout.reviewDisks(m.moves, nil, m.disks).all()...)

@@ -48,7 +48,7 @@ func newDrainCommand(c *connection) *cobra.Command {
 	}
 	var id int32
 	var o drainOptions
-	check := o.addFlags(cmd, "a broker is short of disk space", &id)
+	check := o.addFlags(cmd, "a broker is short of disk space, or has a shorter retention", &id)
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
 		d, err := newDrain(ctx, s, id, o)
 		switch {
@@ -60,7 +60,8 @@ func newDrainCommand(c *connection) *cobra.Command {
 		if err := d.plan(ctx); err != nil {
 			return err
 		}
-		if err := verdict(s.out, review{risks: d.layout.reviewDisks(d.moves, nil, d.disks).all()}, o.force); err != nil {
+		risks := append(d.layout.reviewDisks(d.moves, nil, d.disks).all(), s.cluster.shorterRetention(ctx, d.layout, d.moves)...)
+		if err := verdict(s.out, review{risks: risks}, o.force); err != nil {
 			return err
 		}
 		warnAll(s.out, d.weakened)

@@ -167,7 +167,9 @@ func reassignTo(ctx context.Context, s *session, l *layout, goals []move, dirs m
 	if err != nil {
 		return err
 	}
-	if err := verdict(s.out, l.review(moves, dirs, d, minISR), o.force); err != nil {
+	r := l.review(moves, dirs, d, minISR)
+	r.risks = append(r.risks, s.cluster.shorterRetention(ctx, l, moves)...)
+	if err := verdict(s.out, r, o.force); err != nil {
 		return err
 	}
 	changed := slices.DeleteFunc(slices.Clone(goals), func(m move) bool {

@@ -65,7 +65,9 @@ func alterReplicas(ctx context.Context, s *session, names []string, c replicasCh
 		moves = append(moves, byTopic[name]...)
 		plan = append(plan, replicasPart(name, byTopic[name], minISR[name]))
 	}
-	if err := verdict(s.out, l.reviewDisks(moves, nil, s.cluster.disks(ctx, l.involved(moves))), c.force); err != nil {
+	r := l.reviewDisks(moves, nil, s.cluster.disks(ctx, l.involved(moves)))
+	r.risks = append(r.risks, s.cluster.shorterRetention(ctx, l, moves)...)
+	if err := verdict(s.out, r, c.force); err != nil {
 		return err
 	}
 	// done returns the results. It sets Done to the given text for the topics that change or are

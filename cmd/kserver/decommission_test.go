@@ -114,6 +114,21 @@ func TestDrain(t *testing.T) {
 	}
 }
 
+// A cluster that still has Kafka's feature levels cannot compare the settings of all its brokers.
+func TestMoveToAShorterRetentionIsRefused(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.run(exitOK, words("cluster features kserver.version=0 --downgrade")...)
+	c.start(2, "broker", configs.FlagSetting("log.retention.hours", "2000"))
+	c.run(exitOK, words("topic create t -r 1")...)
+	c.run(exitOK, words("partition reassign t --to 2")...)
+	for _, command := range []string{"cluster decommission 2", "cluster drain 2", "partition reassign t --to 1"} {
+		c.fails(client.ExitFailed, "topic t: broker 1 would delete records older than 7 days, which broker 2 keeps", words(command)...)
+	}
+	c.run(exitOK, words("topic alter t -c retention.ms=-1")...)
+	c.run(exitOK, words("cluster decommission 2")...)
+}
+
 // TestRepeatedDecommissionIsChecked: the first run did not check the replicas that the second one would drop.
 func TestRepeatedDecommissionIsChecked(t *testing.T) {
 	t.Parallel()
