@@ -20,7 +20,6 @@ var foreignShapes = [...]shape{
 	{29, 1, 3, 2, `i h s [{b s b [{s s b b}]}]`},                                                 // DescribeAcls
 	{32, 1, 4, 4, `i [{h s b s [{s s b b b [{s s b}] b@3+ s@3+}]}]`},                             // DescribeConfigs
 	{36, 0, 2, 2, `h s y l@1+`},                                                                  // SaslAuthenticate
-	{61, 0, 0, 0, `i [{s [{i h s [{l i i l i l}]}]}]`},                                           // DescribeProducers
 	{65, 0, 0, 0, `i [{h s s i l l h [{s [i]}]}]`},                                               // DescribeTransactions
 	{66, 0, 0, 0, `i h [s] [{s l s}]`},                                                           // ListTransactions
 	{KeyDescribeLinks, 0, 0, 0, `h s y`},

@@ -79,7 +79,7 @@ func promote(ctx context.Context, s *session, change operations.AlterLink) error
 	}
 	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs, l.ContactMs}
 	if altered.Obstacles.Total > 0 {
-		return p.refuse(s.out)
+		return p.refuse(s.out, change.ValidateOnly)
 	}
 	topics := slices.Sorted(slices.Values(altered.Topics))
 	for _, m := range mirrorsOf(l, topics) { // a promoted topic no longer shows why it had stopped
@@ -138,12 +138,17 @@ func (p *promotion) addCuts(m operations.MirrorStatus) {
 	}
 }
 
-// refuse returns the obstacles as an error. JSON output has them too.
-func (p promotion) refuse(out *output) error {
+// refuse returns the obstacles as an error. JSON output has them too. A dry run also names what would be left out.
+func (p promotion) refuse(out *output, dryRun bool) error {
 	p.Done = "refused"
 	message := "link " + p.Name + ": the promotion is refused, and no topic has changed:"
 	for _, obstacle := range operations.Summarize(p.Obstacles) {
 		message += "\n  " + visible(obstacle)
+	}
+	if dryRun {
+		for _, reason := range operations.Summarize(p.NotCopied) {
+			message += "\nnot copied: " + visible(reason)
+		}
 	}
 	message += "\nTo do without a topic or group, use kserver link alter with --exclude-topics or --exclude-groups." +
 		"\nTo switch without these checks, use kserver link failover."

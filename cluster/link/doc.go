@@ -19,7 +19,7 @@
 //     first trace of compaction, because it may have missed one. If the source has had no record since the first copy began, the
 //     partition is only unverified, which prevents a planned promotion until a comparison finds it equal.
 //  5. Group offsets are stored when the mirrors have all records that the source had after the offsets were read. So a failover
-//     repeats work instead of skipping it. A partition that stalls while the source responds is passed and named. Copies never
+//     repeats work instead of skipping it. Only a topic that is excluded, promoted, or deleted at the source is passed. Copies never
 //     replace what a group has committed here, and end at the cut (group.Copy).
 //  6. What the source does not show may be hidden, so it is never deleted here. The exceptions are the list of ACLs, which a
 //     source gives whole or not at all, and offsets whose absence their coordinator confirms for offsets.retention.minutes.

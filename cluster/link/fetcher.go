@@ -96,10 +96,6 @@ func (f *fetcher) run(t *serial.Task) {
 // awaitTurn waits for as long as the link's rate demands.
 func (f *fetcher) awaitTurn(t *serial.Task) {
 	for wait := f.l.rate.Until(f.turn, f.l.m.now()); wait > 0; wait = f.l.rate.Until(f.turn, f.l.m.now()) {
-		untilMs := inMs(f.l.m.nowMs(), wait)
-		for _, e := range slices.Concat(f.feeds, f.arrivals) {
-			e.p.limitedMs = untilMs
-		}
 		t.Sleep(min(wait, time.Second))
 	}
 }

@@ -24,6 +24,8 @@ type snapshot struct {
 	readMs  int64
 	mirrors map[string]*mirror
 	groups  []*sourceGroup // only those with offsets
+	// awaited holds the topics that may have the output of those groups. ends covers them and the mirrors.
+	awaited []*mirror
 	ends    offsets
 	// hidden means that errHiddenGroups is among the faults.
 	hidden bool
@@ -88,14 +90,20 @@ func (l *link) readGroups(t *serial.Task, mirrors []*mirror, stable bool) (_ *sn
 	for _, g := range distinct(listed) {
 		switch {
 		case g.share:
-			s.notice("", g.name, "the state of a share group is not copied")
+			s.notice("", g.name, "a share group starts here at the earliest record, unless you set its offsets or share.auto.offset.reset")
 		case g.fault != nil:
 			s.fault("", g.name, g.fault)
 		case len(g.offsets) > 0:
 			s.groups = append(s.groups, g)
 		}
 	}
-	if s.ends, err = l.source.ends(t, mirrors); err != nil {
+	if len(s.groups) > 0 {
+		if s.awaited, err = l.topicsToCopy(t); err != nil {
+			return nil, err
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(s.awaited), func(m *mirror) bool { return s.mirrors[m.Name] != nil })
+	if s.ends, err = l.source.ends(t, slices.Concat(mirrors, others)); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -166,7 +174,7 @@ func copyBytes(c *group.Copy) int {
 	return bytes
 }
 
-// within leaves out the offsets in stopped partitions, and those that a stalled partition has not reached. It moves one that is
+// within leaves out the offsets in stopped partitions, and those that an excluded mirror has not reached. It moves one that is
 // past the source's end or before a late start, where a consumer would reset its position.
 func (v *view) within(mirrors map[string]*mirror, ends offsets, all []group.CopiedOffset) (kept []group.CopiedOffset) {
 	for _, o := range all {

@@ -35,9 +35,9 @@ type partition struct {
 	apart   bool
 	problem error
 	retryAt time.Time
-	// throttledMs is the end of the last pause that a quota of the source has demanded, and limitedMs of that for the link's rate.
-	throttledMs, limitedMs int64
-	backoff                clock.Backoff
+	// throttledMs is the end of the last pause that a quota of the source has demanded.
+	throttledMs int64
+	backoff     clock.Backoff
 
 	// seen is the latest end of the source, and goal the oldest that the high watermark has not reached.
 	seen, goal sighting
@@ -112,8 +112,6 @@ type progress struct {
 	Final     bool                   `json:"final,omitempty"`
 	Settled   operations.MirrorState `json:"settled,omitempty"`
 	History   metadata.MirrorHistory `json:"history,omitzero"`
-	// Queued means that the partition lags only because it shares the fetches with others, or a quota or rate delays them.
-	Queued bool `json:"queued,omitempty"`
 }
 
 var unknownLag = operations.MirrorLag{Records: operations.Unknown, Ms: operations.Unknown, ContactMs: operations.Unknown}
@@ -151,8 +149,6 @@ func (p *partition) progress(nowMs int64) progress {
 	case r.Records == 0: // it may have grown since
 		r.Records = operations.Unknown
 	}
-	paused := p.fetching && p.problem == nil && nowMs < max(p.throttledMs, p.limitedMs)
-	r.Queued = (paused || (inTouch && r.Records > 0)) && p.log.Log().LogEndOffset() == r.End
 	return r
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -26,6 +27,8 @@ type promotion struct {
 	only patterns
 	// schemas adds _schemas to them.
 	schemas bool
+	// commits are those that prove has found complete here.
+	commits []txn.ForeignCommit
 	omissions
 }
 
@@ -75,11 +78,17 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 		}
 	}
 	result.Topics = slices.Compact(slices.Sorted(slices.Values(result.Topics)))
-	_, err = l.m.change(t, change)
-	if err == nil && !req.ValidateOnly && len(mirrors) > 0 && (l.m.image().SchemaGap() == 0 || l.m.checkUpgraded() != nil) {
+	if _, err := l.m.change(t, change); err != nil || req.ValidateOnly {
+		return result, err
+	}
+	// Until now the promotion could fail, and a producer could go on at the source.
+	if err := l.m.sendCommits(t, p.commits); err != nil {
+		result.NotCopied = concat(listOf([]operations.Reason{commitsNotCarried(sentence(err))}), result.NotCopied)
+	}
+	if len(mirrors) > 0 && (l.m.image().SchemaGap() == 0 || l.m.checkUpgraded() != nil) {
 		result.NotCopied = concat(listOf([]operations.Reason{{Reason: idsUnreserved}}), result.NotCopied)
 	}
-	return result, err
+	return result, nil
 }
 
 func (p *promotion) selects(topic string) bool {
@@ -100,7 +109,7 @@ func (p *promotion) object(topic, group, format string, args ...any) {
 }
 
 // prove reads the source twice. If nothing has changed and the mirrors have it all, it copies the group offsets for the
-// last time, and the completed commits. Otherwise it notes the faults.
+// last time, and keeps the completed commits. Otherwise it notes the faults.
 // It returns the mirrors that it has checked, and the waived ones.
 func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	if p.l.State != operations.LinkActive {
@@ -136,9 +145,16 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 		}
 	}
 	p.checkGroups(t, before, after)
+	if h := p.l.findHoldup(v, before); h != nil && len(p.faults) == 0 { // a topic that stays; after has the same offsets
+		p.faults = append(p.faults, h.reason())
+	}
 	err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly || len(p.faults) > 0)
-	if err == nil && len(p.faults) == 0 {
-		notCarried = cmp.Or(p.carryCommits(t, commits, after), notCarried)
+	if len(commits) > 0 {
+		partial := p.l.checkWhole(t, after)
+		if partial == nil {
+			p.commits = commits
+		}
+		notCarried = cmp.Or(partial, notCarried)
 	}
 	if notCarried != nil {
 		p.notices = append(p.notices, commitsNotCarried(sentence(notCarried)))

@@ -23,7 +23,7 @@ const (
 	// maxCommits limits the commits that a promotion carries, and maxCommitBytes their ids.
 	maxCommits     = 10_000
 	maxCommitBytes = 4 << 20
-	// commitsTime limits each of the three steps that ask the source: the list, the states and the producers. With quietPeriod, they
+	// commitsTime limits both steps that ask the source: the list and the states. With quietPeriod, they
 	// must leave a promotion enough of its time.
 	commitsTime = 3 * time.Second
 )
@@ -36,10 +36,11 @@ var (
 
 // listedCommit is a transactional id whose last transaction a broker of the source lists as committed.
 type listedCommit struct {
-	id         string
-	producerID int64
-	broker     int32
-	// newer counts the ids of its series that have a higher producer id; see newestFirst.
+	txn.ForeignCommit
+	broker int32
+	// startMs is when the transaction began. It and all of ForeignCommit but the ID are zero until describeCommits.
+	startMs int64
+	// newer counts the newer commits of its series; see newestFirst.
 	newer int
 }
 
@@ -64,22 +65,28 @@ func eachBroker(t *serial.Task, brokers []int32, ask func(*serial.Task, int32) e
 // commits returns the completed commits of the source. It may return some together with an error, which says why others are missing.
 func (s *source) commits(t *serial.Task) (commits []txn.ForeignCommit, _ error) {
 	listed, missing := s.listCommits(t, s.m.now().Add(commitsTime))
-	byBroker, bytes := map[int32][]string{}, 0
-	for i, c := range newestFirst(listed) {
-		if bytes += len(c.id); i == maxCommits || bytes > maxCommitBytes {
+	byBroker := map[int32][]string{}
+	for _, c := range newestFirst(listed) { // the time may not suffice for all
+		byBroker[c.broker] = append(byBroker[c.broker], c.ID)
+	}
+	var described []listedCommit
+	deadline := s.m.now().Add(commitsTime)
+	err := eachBroker(t, slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
+		found, err := s.describeCommits(t, broker, byBroker[broker], deadline)
+		described = append(described, found...)
+		return err
+	})
+	bytes := 0
+	for i, c := range newestFirst(described) {
+		bytes += len(c.ID)
+		if i == maxCommits || bytes > maxCommitBytes {
 			if c.newer < 2 { // otherwise every series has its latest commits, which are all that a restore repeats
 				missing = cmp.Or(missing, fmt.Errorf("the source has more than the %d that are copied", i))
 			}
 			break
 		}
-		byBroker[c.broker] = append(byBroker[c.broker], c.id)
+		commits = append(commits, c.ForeignCommit)
 	}
-	deadline := s.m.now().Add(commitsTime)
-	err := eachBroker(t, slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
-		described, err := s.describeCommits(t, broker, byBroker[broker], deadline)
-		commits = append(commits, described...)
-		return err
-	})
 	return commits, cmp.Or(missing, err)
 }
 
@@ -100,7 +107,7 @@ func (s *source) listCommits(t *serial.Task, deadline time.Time) (listed []liste
 			if bytes += entryBytes + len(state.TransactionalID); bytes > maxGroupBytes {
 				return errors.New("the source has too many transactional ids")
 			}
-			listed = append(listed, listedCommit{id: state.TransactionalID, producerID: state.ProducerID, broker: broker})
+			listed = append(listed, listedCommit{ForeignCommit: txn.ForeignCommit{ID: state.TransactionalID}, broker: broker})
 		}
 		if broker == brokers[0] {
 			err = s.checkCommitsShown(t, broker, deadline)
@@ -126,14 +133,15 @@ func (s *source) checkCommitsShown(t *serial.Task, broker int32, deadline time.T
 // seriesOf returns a transactional id without its last number. Flink leaves such a series for each task, with an id for each checkpoint.
 func seriesOf(id string) string { return strings.TrimRight(id, "0123456789") }
 
-// newestFirst sorts commits so that a limit drops the least useful. The newest of every series come first.
+// newestFirst sorts commits so that a limit drops the least useful. The newest of every series come first: by their time, or else
+// by their number. Producer ids have no order, because each broker takes them from its own block.
 func newestFirst(listed []listedCommit) []listedCommit {
 	slices.SortFunc(listed, func(a, b listedCommit) int {
-		return cmp.Or(cmp.Compare(b.producerID, a.producerID), cmp.Compare(a.id, b.id))
+		return cmp.Or(cmp.Compare(b.startMs, a.startMs), cmp.Compare(len(b.ID), len(a.ID)), cmp.Compare(b.ID, a.ID))
 	})
 	seen := map[string]int{}
 	for i := range listed {
-		series := seriesOf(listed[i].id)
+		series := seriesOf(listed[i].ID)
 		listed[i].newer = seen[series]
 		seen[series]++
 	}
@@ -142,27 +150,28 @@ func newestFirst(listed []listedCommit) []listedCommit {
 }
 
 // describeCommits returns those of a broker's transactional ids whose state is still a completed commit.
-func (s *source) describeCommits(t *serial.Task, broker int32, ids []string, deadline time.Time) (
-	commits []txn.ForeignCommit, missing error,
-) {
+func (s *source) describeCommits(t *serial.Task, broker int32, ids []string, deadline time.Time) (commits []listedCommit, missing error) {
 	mayBump, err := s.bumpsEpochs(t, broker, deadline)
 	if err != nil {
 		return nil, err
 	}
-	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}
-	resp, err := askBefore[*kmsg.DescribeTransactionsResponse](t, s, broker, req, deadline)
-	if err != nil || len(resp.TransactionStates) != len(ids) {
-		return nil, cmp.Or(err, errOmitted)
-	}
-	for _, state := range resp.TransactionStates {
-		switch code := protocol.ErrorCode(state.ErrorCode); {
-		case code == protocol.None && state.State == txn.CompleteCommit.String():
-			commits = append(commits, txn.ForeignCommit{
-				ID: state.TransactionalID, ProducerID: state.ProducerID, Epoch: state.ProducerEpoch, MayBump: mayBump,
-				TimeoutMs: state.TimeoutMillis,
-			})
-		case code != protocol.TransactionalIDNotFound: // it has just expired
-			missing = cmp.Or(missing, refusal(state.ErrorCode, "Describe on the transactional ids"))
+	for run := range slices.Chunk(ids, maxCommits) {
+		req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: run}
+		resp, err := askBefore[*kmsg.DescribeTransactionsResponse](t, s, broker, req, deadline)
+		if err != nil || len(resp.TransactionStates) != len(run) {
+			return commits, cmp.Or(err, errOmitted)
+		}
+		for _, state := range resp.TransactionStates {
+			switch code := protocol.ErrorCode(state.ErrorCode); {
+			case code == protocol.None && state.State == txn.CompleteCommit.String():
+				commit := txn.ForeignCommit{
+					ID: state.TransactionalID, ProducerID: state.ProducerID, Epoch: state.ProducerEpoch, MayBump: mayBump,
+					TimeoutMs: state.TimeoutMillis,
+				}
+				commits = append(commits, listedCommit{ForeignCommit: commit, startMs: state.StartTimestamp})
+			case code != protocol.TransactionalIDNotFound: // it has just expired
+				missing = cmp.Or(missing, refusal(state.ErrorCode, "Describe on the transactional ids"))
+			}
 		}
 	}
 	return commits, missing
@@ -178,58 +187,4 @@ func (s *source) bumpsEpochs(t *serial.Task, broker int32, deadline time.Time) (
 	return slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == metadata.TransactionFeature && f.MaxVersionLevel >= 2
 	}), refusal(resp.ErrorCode, "")
-}
-
-// producersAmong returns the producer ids of the commits that the source shows in any of the partitions.
-func (s *source) producersAmong(t *serial.Task, routes []route, commits []txn.ForeignCommit, deadline time.Time) (map[int64]bool, error) {
-	const partitionsAtOnce = 64 // each may have thousands of producers
-	shown, byBroker := map[int64]bool{}, map[int32][]route{}
-	for _, c := range commits {
-		shown[c.ProducerID] = false
-	}
-	for _, r := range routes {
-		byBroker[r.broker] = append(byBroker[r.broker], r)
-	}
-	return shown, eachBroker(t, slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
-		for run := range slices.Chunk(byBroker[broker], partitionsAtOnce) {
-			if err := s.markProducers(t, broker, run, shown, deadline); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// markProducers sets the entries of shown whose producers a broker has in the partitions.
-func (s *source) markProducers(t *serial.Task, broker int32, routes []route, shown map[int64]bool, deadline time.Time) error {
-	req := kmsg.NewPtrDescribeProducersRequest()
-	for _, r := range routes {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != r.Topic {
-			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: r.Topic})
-		}
-		last := &req.Topics[len(req.Topics)-1]
-		last.Partitions = append(last.Partitions, r.Index)
-	}
-	resp, err := askBefore[*kmsg.DescribeProducersResponse](t, s, broker, req, deadline)
-	if err != nil {
-		return err
-	}
-	answered := 0
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			if err := refusal(p.ErrorCode, "Read on the topic"); err != nil {
-				return err
-			}
-			answered++
-			for _, producer := range p.ActiveProducers {
-				if _, wanted := shown[producer.ProducerID]; wanted {
-					shown[producer.ProducerID] = true
-				}
-			}
-		}
-	}
-	if answered != len(routes) {
-		return errOmitted
-	}
-	return nil
 }

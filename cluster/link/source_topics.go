@@ -25,10 +25,11 @@ const (
 )
 
 var (
-	errTopicGone = stopf("the source has no such topic, or hides it from the link's user")
-	errRecreated = stopf("the topic was deleted and created again at the source" + copyAgain)
-	errNoLeader  = errors.New("the partition has no leader at the source")
-	errOmitted   = errors.New("the source's response leaves it out")
+	errTopicGone    = stopf("the source has no such topic, or hides it from the link's user")
+	errTopicDeleted = stopf("the source has no such topic")
+	errRecreated    = stopf("the topic was deleted and created again at the source" + copyAgain)
+	errNoLeader     = errors.New("the partition has no leader at the source")
+	errOmitted      = errors.New("the source's response leaves it out")
 )
 
 // catalog is what a Metadata response of the source says.
@@ -108,7 +109,7 @@ func topicIn(t *kmsg.MetadataResponseTopic, version int16, permissions bool) *so
 	}
 	topic := &sourceTopic{id: t.TopicID, internal: t.IsInternal, err: refusal(int16(code), "Read on the topic")}
 	if code == protocol.UnknownTopicOrPartition {
-		topic.err = errTopicGone
+		topic.err = errTopicDeleted // a topic that ACLs hide has another code
 	}
 	topic.leaders = slices.Repeat([]leader{{metadata.NoLeader, -1}}, len(t.Partitions))
 	for _, p := range t.Partitions {
@@ -173,6 +174,12 @@ func (a answers[K, V]) get(key K) (V, error) {
 	return v, a.errs[key]
 }
 
+// has reports whether the request had the item.
+func (a answers[K, V]) has(key K) bool {
+	_, asked := a.errs[key]
+	return asked
+}
+
 type offsets = answers[operations.Partition, int64]
 
 // listOffsets asks the leaders for the offset of a timestamp, which may be one of the special ones.
@@ -227,27 +234,17 @@ func offsetsRequest(routes []route, timestamp int64) *kmsg.ListOffsetsRequest {
 
 // ends returns the high watermarks of all partitions of the mirrors at the source.
 func (s *source) ends(t *serial.Task, mirrors []*mirror) (offsets, error) {
-	routes, unrouted, err := s.routes(t, mirrors)
-	if err != nil {
-		return offsets{}, err
-	}
-	ends := s.listOffsets(t, "offsets", routes, protocol.LatestTimestamp)
-	maps.Copy(ends.errs, unrouted)
-	return ends, nil
-}
-
-// routes finds the leaders of all partitions of the mirrors at the source. unrouted says why the others have none.
-func (s *source) routes(t *serial.Task, mirrors []*mirror) (routes []route, unrouted map[operations.Partition]error, _ error) {
 	names := []string{}
 	for _, m := range mirrors {
 		names = append(names, m.Name)
 	}
 	c, err := s.catalog(t, names, false)
 	if err != nil {
-		return nil, nil, err
+		return offsets{}, err
 	}
 	s.compareLeaders(t, c, names)
-	unrouted = map[operations.Partition]error{}
+	var routes []route
+	unrouted := map[operations.Partition]error{}
 	for _, m := range mirrors {
 		for i := range max(len(m.Partitions), len(cmp.Or(c.topics[m.Name], &sourceTopic{}).leaders)) {
 			if r, err := c.route(m.partition(i), m.SourceID); err != nil {
@@ -257,5 +254,7 @@ func (s *source) routes(t *serial.Task, mirrors []*mirror) (routes []route, unro
 			}
 		}
 	}
-	return routes, unrouted, nil
+	ends := s.listOffsets(t, "offsets", routes, protocol.LatestTimestamp)
+	maps.Copy(ends.errs, unrouted)
+	return ends, nil
 }

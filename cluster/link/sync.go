@@ -19,9 +19,8 @@ type syncState struct {
 	// pending waits for the mirrors, and stored is the last snapshot that was copied.
 	pending, stored *snapshot
 	groupsErr       error
-	stalls          stalls
-	// passed names the partitions that the stored offsets may be ahead of.
-	passed omissions
+	// held names the partition that keeps groups from newer offsets, if that is a problem.
+	held []operations.Reason
 	// heard is when the last snapshot was read, or zero after an interruption. uncounted is how long the source has been
 	// read since the last call of reportAbsences.
 	heard     time.Time
@@ -72,7 +71,7 @@ func (l *link) readSource(t *serial.Task) {
 		l.watchPromoted(t)
 	}
 	if l.State != operations.LinkActive {
-		s.topicsErr, s.groupsErr, s.pending, s.topics.aclsDiffer = nil, nil, nil, false
+		s.topicsErr, s.groupsErr, s.pending, s.held, s.topics.aclsDiffer = nil, nil, nil, nil, false
 		s.interrupt()
 		return
 	}
@@ -87,40 +86,38 @@ func (l *link) readSource(t *serial.Task) {
 	}
 }
 
-// interrupt notes that the source cannot be read. That time does not count against any partition or copy.
-func (s *syncState) interrupt() { s.stalls, s.heard = nil, time.Time{} }
+// interrupt notes that the source cannot be read. That time does not count against any copy.
+func (s *syncState) interrupt() { s.heard = time.Time{} }
 
 // storePending gives the mirrors a moment to reach a snapshot.
 func (l *link) storePending(t *serial.Task, s *snapshot) {
+	var h *holdup
 	for wait := tick; wait < refreshInterval/2; wait *= 4 {
 		t.Sleep(wait)
 		v := l.gather(t)
-		switch verdict := l.sync.stalls.judge(v, l.stillIn(s), s, l.m.now()); {
-		case verdict.retake != nil:
-			l.sync.pending, l.sync.groupsErr = nil, verdict.retake
-			return
-		case !verdict.wait:
-			l.sync.pending, l.sync.groupsErr = nil, l.store(t, v, s, verdict.passed)
+		if h = l.findHoldup(v, s); h == nil {
+			l.sync.pending, l.sync.held, l.sync.groupsErr = nil, nil, l.store(t, v, s)
 			return
 		}
 	}
-	if l.m.now().Sub(s.read) > overdue {
-		l.sync.groupsErr = errors.New("they wait for the mirrors to catch up")
+	if h.retake {
+		l.sync.pending = nil
+	}
+	l.sync.held = nil
+	if !errors.Is(h.cause, errLags) || l.m.now().Sub(s.read) > overdue {
+		l.sync.held = []operations.Reason{h.reason()}
 	}
 }
 
-// store copies the offsets of a snapshot. A failover may come at any moment, so it names the passed partitions first.
-func (l *link) store(t *serial.Task, v *view, s *snapshot, passed omissions) error {
-	if len(passed.faults) > 0 {
-		l.sync.passed = passed
-	}
+// store copies the offsets of a snapshot.
+func (l *link) store(t *serial.Task, v *view, s *snapshot) error {
 	if err := l.copyOffsets(t, v, s, false); err != nil {
 		return err
 	}
 	if !l.sync.heard.IsZero() {
 		l.sync.uncounted += max(0, s.read.Sub(l.sync.heard))
 	}
-	l.sync.stored, l.sync.passed, l.sync.heard = s, passed, s.read
+	l.sync.stored, l.sync.heard = s, s.read
 	if period := l.sync.uncounted; period >= l.m.cfg.Groups.AbsenceInterval() {
 		l.sync.uncounted = 0
 		l.reportAbsences(t, s, period)
@@ -156,7 +153,7 @@ func (l *link) watchPromoted(t *serial.Task) {
 
 func (s *syncState) report(now time.Time, paused bool) *syncReport {
 	stored := cmp.Or(s.stored, &snapshot{})
-	found := merge(s.passed, merge(s.topics.omissions, stored.omissions))
+	found := merge(omissions{conflicts: s.held}, merge(s.topics.omissions, stored.omissions))
 	switch {
 	case paused || !s.surveyed || s.topicsErr != nil:
 		found.conflicts = append(found.conflicts, unknownOmissions)
@@ -171,6 +168,8 @@ func (s *syncState) report(now time.Time, paused bool) *syncReport {
 		r.Problems = append(r.Problems, sentence(s.topicsErr))
 	} else if s.groupsErr != nil {
 		r.Problems = append(r.Problems, "the group offsets are not copied: "+sentence(s.groupsErr))
+	} else if len(s.held) > 0 {
+		r.Problems = append(r.Problems, "the group offsets are not copied: they wait for the records of a topic")
 	}
 	if len(found.faults) > 0 {
 		r.Problems = append(r.Problems, "some of its topics or groups are not copied")

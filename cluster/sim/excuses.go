@@ -14,13 +14,12 @@ const occasional, rare = 10, 2
 var (
 	graceRestarted = excuse{"grace restarted", "an election waits, because a new controller starts the grace period again", rare}
 	strayUnproven  = excuse{"stray unproven", "a stray log stays, because a later election is not proven clean", rare}
-	mirrorStalled  = excuse{"mirror stalled", "a group offset is ahead of the records of a mirror that has stalled", occasional}
 	cutAfterLoss   = excuse{"cut after loss", "a cut is not at the known end of a mirror that has lost records", rare}
 	firstCopySkips = excuse{"first copy skips", "a mirror skips deleted records without consent, before it has caught up", occasional}
 	skipIsLate     = excuse{"late skip", "the skip of a first copy is committed after the mirror has caught up", rare}
 	keysInDoubt    = excuse{"keys in doubt", "the operator copies a running mirror again, because it may revive keys", rare}
 
-	excuses = []excuse{graceRestarted, strayUnproven, mirrorStalled, cutAfterLoss, firstCopySkips, skipIsLate, keysInDoubt}
+	excuses = []excuse{graceRestarted, strayUnproven, cutAfterLoss, firstCopySkips, skipIsLate, keysInDoubt}
 )
 
 // excuse notes that a check passes only because of e. A history counts once for each excuse.

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,9 +17,6 @@ import (
 
 // steadyPartitions exist from the beginning, and their mirrors never have a cause to stop.
 var steadyPartitions = []partition{{topicName, 0}, {topicName, 1}, {txnTopic, 0}, {txnTopic, 1}}
-
-// linkStall is the least time for which group offsets wait for a mirror that does not grow.
-const linkStall = 12 * time.Second
 
 // linkChecks compares what the checks of the two clusters have seen committed. Those also ensure that no end moves back.
 type linkChecks struct {
@@ -38,10 +34,6 @@ type linkChecks struct {
 	trimmed int64
 	// writtenBefore holds, for each offset that a group has committed at the source, the ends of steadyPartitions before that.
 	writtenBefore map[int64][]int64
-	// grown holds the last time at which each mirror has grown. excused holds its source's end at the last time
-	// at which it had not grown for linkStall: group offsets need not wait for the records before that.
-	grown   map[partition]time.Duration
-	excused map[partition]int64
 	// moved is set once the moved group has committed at the target.
 	moved bool
 }
@@ -65,7 +57,6 @@ func (m *mirrorLog) copied() []recordbatch.Batch {
 
 func newLinkChecks(target *world) linkChecks {
 	c := linkChecks{checked: map[*committedLog]int64{}, mayStop: map[string]bool{}, writtenBefore: map[int64][]int64{}}
-	c.grown, c.excused = map[partition]time.Duration{}, map[partition]int64{}
 	c.misled = map[string]bool{addedTopic: true} // brokers learn of a new partition at different times
 	for _, known := range target.checks.logs {   // a failback continues them
 		c.checked[known] = known.end()
@@ -98,7 +89,6 @@ func (l *clusterLink) afterEvent() {
 	}
 	for _, m := range l.mirrors {
 		next, batches := l.unchecked(m.own)
-		l.noteGrowth(m, len(batches) > 0)
 		for _, b := range batches {
 			l.checkBatch(m, b, next)
 			next = b.NextOffset()
@@ -109,15 +99,6 @@ func (l *clusterLink) afterEvent() {
 		for _, b := range batches {
 			l.checkOffsets(b)
 		}
-	}
-}
-
-func (l *clusterLink) noteGrowth(m *mirrorLog, grows bool) {
-	now := l.target.elapsed()
-	if last, known := l.grown[m.name]; grows || !known {
-		l.grown[m.name] = now
-	} else if now-last >= linkStall {
-		l.excused[m.name] = m.theirs.end()
 	}
 }
 
@@ -224,11 +205,7 @@ func (l *clusterLink) checkOffsets(b recordbatch.Batch) {
 			l.target.failf("group %q gets offset %d, which it has not committed at the source", key.Group, value.Offset)
 		default:
 			for i, end := range l.writtenBefore[value.Offset] {
-				switch m := l.mirrorOf(steadyPartitions[i]); {
-				case m.own.end() >= end:
-				case l.excused[m.name] >= end:
-					l.target.excuse(mirrorStalled)
-				default:
+				if m := l.mirrorOf(steadyPartitions[i]); m.own.end() < end {
 					l.target.failf("group %q gets offset %d, but %s lacks the older offsets from %d",
 						key.Group, value.Offset, m.name, m.own.end())
 				}
@@ -298,7 +275,7 @@ func (l *clusterLink) sourcePartitions() (names []partition) {
 	return names
 }
 
-// expectCopies checks that each mirror catches up or says that it has stopped, and that the group offsets follow.
+// expectCopies checks that each mirror catches up or says that it has stopped, and that the group offsets follow if none has.
 func (l *clusterLink) expectCopies() {
 	w, offset := l.target, l.source.offsetOf(l.stayingGroup())
 	_, start := l.source.leading(partition{trimmedTopic, 0})
@@ -316,7 +293,8 @@ func (l *clusterLink) expectCopies() {
 		if _, own := w.leading(partition{trimmedTopic, 0}); own > l.trimmed || own < start && !l.stopped(trimmedTopic) {
 			return fmt.Sprintf("%s starts at offset %d, and at %d at the source", trimmedTopic, own, start)
 		}
-		if own := w.offsetOf(l.stayingGroup()); own < offset {
+		held := slices.ContainsFunc(l.sourcePartitions(), func(name partition) bool { return l.stopped(name.topic) })
+		if own := w.offsetOf(l.stayingGroup()); own < offset && !held {
 			return fmt.Sprintf("a group has offset %d, and had %d at the source: %+v", own, offset, l.status)
 		}
 		return ""

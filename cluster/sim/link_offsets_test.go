@@ -185,24 +185,95 @@ func (s *secondSite) restart(m *machine, skew time.Duration) {
 
 func singleReplicas(sh *shape) { sh.Replicas, sh.MinISR = 1, 1 }
 
-func TestLinkPassesALeaderlessSource(t *testing.T) {
+// exclude does without a topic.
+func (s *secondSite) exclude(topic string) {
+	s.settings.ExcludeTopics = []string{topic}
+	s.target.expect("the link does not change", func() string {
+		accepted, _ := s.alter(operations.AlterLink{Action: operations.LinkAlter, Settings: &s.settings})
+		return unless(accepted)
+	})
+}
+
+// Each trouble leaves records of the topic that it returns at the source. They may be the output of the group.
+func TestOffsetsNeverPassMissingRecords(t *testing.T) {
+	t.Parallel()
+	for name, trouble := range map[string]func(*secondSite) string{
+		"the source has no leader": func(s *secondSite) string {
+			s.source.machine(4).die(false)
+			return s.unread.topic
+		},
+		"the mirror is cut off": func(s *secondSite) string {
+			s.cutFetcher(s.unread)
+			s.write(s.unread, 1)
+			return s.unread.topic
+		},
+		"the mirror has stopped": func(s *secondSite) string {
+			s.severAll()
+			s.source.call(2, clientPort, deleteTopics(s.unread.topic))
+			s.source.run(promptly, nil)
+			s.source.createTopic(placed(s.unread.topic, 4))
+			s.write(s.unread, 1)
+			s.heal()
+			return s.unread.topic
+		},
+		"a local topic has its name": func(s *secondSite) string {
+			s.target.createTopic(placed("output", 2))
+			s.source.createTopic(placed("output", 2))
+			s.write(partition{"output", 0}, 1)
+			return "output"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var s secondSite
+			s.run(t, func() {
+				s.follows("a", 1, promptly)
+				topic := trouble(&s)
+				s.commit("a", 2)
+				s.keeps("a", 1, 2*time.Minute)
+				s.expectNamed(fmt.Sprintf(`%q,"reason":"the offsets of all groups wait for partition 0`, topic))
+				s.heal() // a link changes only while it reaches its source
+				s.exclude(topic)
+				s.expectCopy("a", 2, 2*promptly)
+				s.target.expect("the topic stays named", func() string { return unless(!strings.Contains(s.notCopied(), "groups wait")) })
+			})
+		})
+	}
+}
+
+func TestOffsetsPassADeletedTopic(t *testing.T) {
 	t.Parallel()
 	var s secondSite
 	s.run(t, func() {
 		s.follows("a", 1, promptly)
-		s.source.machine(4).die(false)
-		s.source.expect("the partition keeps its leader", func() string { return unless(s.source.leaderMachine(s.unread) == nil) })
-		s.commit("a", 2)
-		s.keeps("a", 1, 8*time.Second) // as during an election
-		s.expectCopy("a", 2, 15*time.Second)
-		s.follows("a", 3, promptly)
-		s.expectNamed(`"unread","reason":"group offsets no longer wait for partition 0`)
-		s.source.machine(4).start()
-		s.target.expect("the partition stays named", func() string { return unless(!strings.Contains(s.notCopied(), "no longer wait")) })
+		s.source.call(2, clientPort, deleteTopics(s.unread.topic))
+		s.follows("a", 2, 3*promptly)
 	})
 }
 
-// Each batch uses up the rate for twice as long as a stall lasts.
+// The output of a group may be in a mirror that the promotion leaves out, and a failover may follow.
+func TestPartialPromotionPassesNoMissingRecords(t *testing.T) {
+	t.Parallel()
+	var s secondSite
+	s.run(t, func() {
+		s.place(s.read, 2, 3)
+		s.follows("a", 1, promptly)
+		s.place(s.unread, 4)
+		s.alter(operations.AlterLink{Action: operations.LinkAlter, Settings: &operations.LinkSettings{
+			Source: s.settings.Source, Topics: s.settings.Topics, Rate: 10,
+		}})
+		for range 4 {
+			s.source.call(4, clientPort, produceRequest(s.unread, s.source.batch(recordbatch.BuilderConfig{}, nil, make([]byte, 3000)), nil))
+		}
+		s.commit("a", 2)
+		accepted, outcome := s.alter(operations.AlterLink{Action: operations.LinkPromote, Topics: []string{topicName}})
+		if accepted || !strings.Contains(outcome, "groups wait for partition 0") {
+			s.target.failf("the promotion does not wait: %s", outcome)
+		}
+		s.keeps("a", 1, promptly)
+	})
+}
+
+// Each batch uses up the rate for half a minute.
 func TestLinkWaitsForARateLimitedMirror(t *testing.T) {
 	t.Parallel()
 	var s secondSite
@@ -219,19 +290,22 @@ func TestLinkWaitsForARateLimitedMirror(t *testing.T) {
 	})
 }
 
-func TestLinkPassesALeaderlessMirror(t *testing.T) {
+func TestLinkWaitsForALeaderlessMirror(t *testing.T) {
 	t.Parallel()
 	s := secondSite{prepare: func(_, target *shape) { singleReplicas(target) }}
 	s.run(t, func() {
 		s.follows("a", 1, promptly)
+		s.follows("b", 1, promptly)
 		w := s.target
 		down := w.leaderMachine(s.unread)
-		if down == w.leaderMachine(s.read) {
-			w.failf("both mirrors are on node %d", down.id)
-		}
+		group := w.groupOn(func(p *metadata.Partition) bool { return p.Leader != down.id })
 		down.die(false)
-		s.follows(w.groupOn(func(p *metadata.Partition) bool { return p.Leader != down.id }), 2, 25*time.Second)
-		s.expectNamed("no longer wait for partition 0")
+		s.write(s.unread, 1)
+		s.commit(group, 2)
+		s.keeps(group, 1, time.Minute)
+		s.expectNamed("groups wait for partition 0")
+		down.start()
+		s.expectCopy(group, 2, recoveryTime)
 	})
 }
 
@@ -245,6 +319,7 @@ func TestLinkPassesALeaderlessCoordinatorHere(t *testing.T) {
 		lost := w.groupOn(func(p *metadata.Partition) bool { return p.Leader != reader })
 		down := w.machine(w.groupLog(lost).state.Leader)
 		other := w.groupOn(func(p *metadata.Partition) bool { return p.Leader != down.id })
+		s.exclude(s.unread.topic)
 		down.die(false)
 		w.run(5*time.Second, nil)
 		s.follows(other, 2, 25*time.Second)
@@ -252,15 +327,17 @@ func TestLinkPassesALeaderlessCoordinatorHere(t *testing.T) {
 	})
 }
 
+// Broker 2 leads the only topic that counts.
 func TestLinkPassesAnUnreachableBroker(t *testing.T) {
 	t.Parallel()
-	for id := int32(2); id <= 4; id++ {
+	for id := int32(3); id <= 4; id++ {
 		var s secondSite
 		s.run(t, func() {
 			group := s.source.groupOn(func(p *metadata.Partition) bool { return p.Leader != id })
+			s.exclude(s.unread.topic)
 			s.follows(group, 1, promptly)
 			s.sever(s.target.machines, []*machine{s.source.machine(id)})
-			s.follows(group, 2, 35*time.Second) // a timeout, and then the wait for its partitions
+			s.follows(group, 2, 35*time.Second) // after a timeout
 			s.follows(group, 3, promptly)
 			s.expectNamed(fmt.Sprintf("the groups of broker %d are unknown", id))
 			s.heal()
@@ -291,11 +368,12 @@ func (s *secondSite) cutFetcher(name partition) {
 	s.sever([]*machine{w.machine(4)}, s.source.machines)
 }
 
-func TestStalledMirrorGetsOnlyOffsetsThatItHas(t *testing.T) {
+func TestExcludedMirrorGetsOnlyOffsetsThatItHas(t *testing.T) {
 	t.Parallel()
 	var s secondSite
 	s.run(t, func() {
 		s.follows("a", 1, promptly)
+		s.exclude(s.read.topic)
 		s.cutFetcher(s.read)
 		s.write(s.read, 5)
 		s.follows("a", 9, 25*time.Second)
@@ -303,21 +381,6 @@ func TestStalledMirrorGetsOnlyOffsetsThatItHas(t *testing.T) {
 		s.keeps("a", 9, 20*time.Second)
 		s.heal()
 		s.expectCopy("a", 15, recoveryTime)
-	})
-}
-
-// The last snapshot before an outage must not pass the partitions that the outage has stalled.
-func TestLostSourceLeavesExactOffsets(t *testing.T) {
-	t.Parallel()
-	var s secondSite
-	s.run(t, func() {
-		s.follows("a", 1, promptly)
-		s.cutFetcher(s.unread)
-		s.write(s.unread, 1)
-		s.commit("a", 2)
-		s.keeps("a", 1, 7*time.Second)
-		s.severAll()
-		s.keeps("a", 1, 2*time.Minute)
 	})
 }
 

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,41 +57,127 @@ func expectEndTxn(t *testing.T, address string, req *kmsg.EndTxnRequest, want pr
 	}
 }
 
+// unknownCommit is the response to a commit that a promotion has not carried.
+const unknownCommit = protocol.InvalidProducerIDMapping
+
+// linkTo starts a broker with the link prod.
+func linkTo(t *testing.T, source, flags string) (u user, address string) {
+	address = startBroker(t)
+	u = user{t, []string{cli.EnvBootstrap + "=" + address}}
+	u.run(exitOK, words("link create prod --source "+source+" "+flags)...)
+	return u, address
+}
+
 func TestPromotionCarriesCompletedCommits(t *testing.T) {
 	t.Parallel()
-	const unknown = protocol.InvalidProducerIDMapping
-	commit, abort := new(kgo.TryCommit), new(kgo.TryAbort)
 	source, from, _ := linkSource(t)
-	source.run(exitOK, words("topic create unmirrored")...)
-	committed := transactAsKafka3(t, from, "committed", commit, "orders")
-	aborted := transactAsKafka3(t, from, "aborted", abort, "orders")
-	open := transactAsKafka3(t, from, "open", nil, "unmirrored")
-	stays := transactAsKafka3(t, from, "stays", commit, "users")
-	elsewhere := transactAsKafka3(t, from, "elsewhere", commit, "unmirrored")
-	to := startBroker(t)
-	u := user{t, []string{cli.EnvBootstrap + "=" + to}}
-	u.run(exitOK, words("link create prod --topics orders,users --source "+from)...)
-	u.awaitMirrored(3 + 3 + 3*2) // each transaction has a record and a marker
+	source.run(exitOK, words("produce __amazon_msk_canary -v a")...) // no application's topic
+	committed := transactAsKafka3(t, from, "committed", new(kgo.TryCommit), "orders", "users")
+	aborted := transactAsKafka3(t, from, "aborted", new(kgo.TryAbort), "orders")
+	u, to := linkTo(t, from, "--topics .*")
+	u.awaitMirrored(3 + 3 + 3*2) // a transaction has a record and a marker in each topic
 
-	u.run(exitOK, words("link promote prod --topics orders --dry-run")...)
-	expectEndTxn(t, to, committed, unknown)
-	u.contains(exitOK, "link promote prod --topics orders", "1 of producers that are long idle, or write to other topics")
+	if said, _ := u.run(exitOK, words("link promote prod --dry-run")...); strings.Contains(said, "completed transactions") {
+		t.Error(said)
+	}
+	expectEndTxn(t, to, committed, unknownCommit)
+	u.run(exitOK, words("link promote prod")...)
 	expectEndTxn(t, to, committed, protocol.None)
-	expectEndTxn(t, to, aborted, unknown)
-	expectEndTxn(t, to, open, unknown)
-	expectEndTxn(t, to, stays, unknown) // it may begin another transaction at the source, in the same epoch
-	expectEndTxn(t, to, elsewhere, unknown)
+	expectEndTxn(t, to, aborted, unknownCommit)
+}
 
-	// Forgotten producers write past the cut of orders.
-	late := transactAsKafka3(t, from, "committed", commit, "orders")
-	split := transactAsKafka3(t, from, "split", commit, "orders", "users")
-	whole := transactAsKafka3(t, from, "whole", commit, "users")
-	u.awaitMirrored(3 + 3 + 5*2)
-	u.contains(exitOK, "link promote prod", "1 may have records that the promoted topics lack", "a new uid for the sink")
-	expectEndTxn(t, to, late, unknown)
-	expectEndTxn(t, to, split, unknown)
-	expectEndTxn(t, to, whole, protocol.None)
-	expectEndTxn(t, to, stays, protocol.None)
+// A producer that stays at the source may begin another transaction in the same epoch, which has the same EndTxn request.
+func TestPartialPromotionCarriesNoCommits(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		link, promote string
+		offsets       int64
+	}{
+		"a mirror stays":        {link: "--topics .*", promote: "--topics orders", offsets: 5 + 3},
+		"a topic has no mirror": {link: "--topics orders", offsets: 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			_, from, _ := linkSource(t)
+			commit := transactAsKafka3(t, from, "job", new(kgo.TryCommit), "orders")
+			u, to := linkTo(t, from, c.link)
+			u.awaitMirrored(c.offsets)
+			for _, flag := range []string{" --dry-run", ""} {
+				u.contains(exitOK, "link promote prod "+c.promote+flag, "only a promotion of all the source's topics", "an idle checkpoint")
+			}
+			expectEndTxn(t, to, commit, unknownCommit)
+		})
+	}
+}
+
+// The job still runs, so the dry run is refused. Its source may have more topics than it shows.
+func TestDryRunNamesCommitsInAdvance(t *testing.T) {
+	t.Parallel()
+	source := imitate(t, func(x exchange) {
+		if resp, ok := x.resp.(*kmsg.MetadataResponse); ok && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode != 0 {
+			resp.Topics[0].ErrorCode = int16(protocol.TopicAuthorizationFailed)
+		}
+	})
+	source.real.run(exitOK, words("topic create orders")...)
+	transactAsKafka3(t, source.behind, "job-1", new(kgo.TryCommit), "orders")
+	transactAsKafka3(t, source.behind, "job-2", nil, "orders")
+	u, _ := linkTo(t, source.leader.String(), "--topics .*")
+	u.awaitMirrored(3)
+	u.contains(exitFailed, "link promote prod --dry-run", "a transaction is open", "the source may hide topics", "an idle checkpoint")
+}
+
+func TestRefusedPromotionCarriesNoCommits(t *testing.T) {
+	t.Parallel()
+	source, from, _ := linkSource(t)
+	commit := transactAsKafka3(t, from, "job", new(kgo.TryCommit), "orders")
+	source.prints("a\n", words("consume orders -n 1 --group trial")...)
+	u, to := linkTo(t, from, "--topics .*")
+	u.awaitOutput("1 group, as of", words("link status prod")...)
+	u.prints("b\n", words("consume orders -n 1 --group trial")...)
+	u.contains(exitFailed, "link promote prod", "group trial: it would skip records")
+	u.run(exitOK, words("link failover prod")...)
+	expectEndTxn(t, to, commit, unknownCommit)
+}
+
+// The source has more commits than are carried, and the order of their producer ids says nothing about their age.
+func TestPromotionCarriesTheNewestOfEachSeries(t *testing.T) {
+	t.Parallel()
+	const tasks, checkpoints = 16, 720
+	states, newest := map[string]kmsg.DescribeTransactionsResponseTransactionState{}, map[int]string{}
+	for task := range tasks {
+		for age := range checkpoints {
+			number := checkpoints - age
+			if task == 0 { // it has begun again without its state
+				number = (checkpoints + 3 - age) % checkpoints
+			}
+			id := fmt.Sprintf("sink-%d-%d", task, number)
+			states[id] = kmsg.DescribeTransactionsResponseTransactionState{
+				TransactionalID: id, State: "CompleteCommit", TimeoutMillis: 60_000, StartTimestamp: int64(checkpoints - age),
+				ProducerID: int64(1000*task + (number+50*task)%checkpoints),
+			}
+			newest[task] = cmp.Or(newest[task], id)
+		}
+	}
+	source := imitate(t, func(x exchange) {
+		switch resp := x.resp.(type) {
+		case *kmsg.ListTransactionsResponse:
+			for id, s := range states {
+				resp.TransactionStates = append(resp.TransactionStates,
+					kmsg.ListTransactionsResponseTransactionState{TransactionalID: id, ProducerID: s.ProducerID, TransactionState: s.State})
+			}
+		case *kmsg.DescribeTransactionsResponse:
+			for i, asked := range resp.TransactionStates {
+				resp.TransactionStates[i] = states[asked.TransactionalID]
+			}
+		}
+	})
+	source.real.run(exitOK, words("produce orders -v a")...)
+	u, to := linkTo(t, source.leader.String(), "--topics .*")
+	u.awaitMirrored(1)
+	u.run(exitOK, words("link promote prod")...)
+	for _, id := range newest {
+		expectEndTxn(t, to, &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: states[id].ProducerID, Commit: true}, protocol.None)
+	}
 }
 
 func TestCommitsThatAreNotCarriedAreNamed(t *testing.T) {

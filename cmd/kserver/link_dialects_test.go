@@ -97,7 +97,7 @@ func rebuild(batches []byte, size int, offset int64) []byte {
 }
 
 func confluent(x exchange) {
-	if resp, ok := x.resp.(*kmsg.MetadataResponse); ok && len(resp.Topics) > 0 {
+	if resp, ok := x.resp.(*kmsg.MetadataResponse); ok && len(resp.Topics) > 0 && len(resp.Topics[0].Partitions) > 0 {
 		for tag := range uint32(2000) {
 			resp.Topics[0].Partitions[0].UnknownTags.Set(10000+tag, []byte{1})
 		}

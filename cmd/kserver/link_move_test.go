@@ -66,6 +66,8 @@ func TestLinkThereAndBack(t *testing.T) {
 	a.contains(exitOK, back+" --dry-run", "mirrors no topic")
 	a.contains(exitOK, back+" --failback", "mirrors 1 topic: orders", "topic users: partition 0 of the local topic has the offsets 3 to 3")
 	a.awaitMirrored(5)
+	a.contains(exitFailed, "link promote prod --topics orders", "topic users: the offsets of all groups wait")
+	a.run(exitOK, words("link alter prod --exclude-topics users")...)
 	a.run(exitOK, words("link promote prod --topics orders")...)
 	a.run(exitOK, words("produce orders -v f")...)
 	a.prints("e\nf\n", words("consume orders --group billing -n 2")...)
