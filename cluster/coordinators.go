@@ -168,7 +168,7 @@ func (n *Node) shareSettings(id string) share.Settings {
 	g := n.live.Current().ShareGroup(n.groupOverrides(id))
 	return share.Settings{
 		Deliveries: g.DeliveryCountLimit, Locks: g.MaxRecordLocks, Lock: g.RecordLockDuration, Renew: g.RenewAcknowledge,
-		ReadCommitted: g.ReadCommitted, Begin: func(now time.Time) int64 { return shareBegin(&g, now) },
+		ReadCommitted: g.ReadCommitted, Begin: func(now time.Time) int64 { return shareBegin(&g, now) }, BeginIsDefault: !g.ResetIsSet,
 		DeadLetters: g.DeadLetters.Topic != "" && n.control.Image().Features()[metadata.ShareFeature] >= metadata.DeadLetterShareVersion,
 	}
 }

@@ -45,6 +45,8 @@ type ShareGroup struct {
 	// by_duration if Since is not 0, and otherwise latest. Since counts back from the current time.
 	Earliest bool
 	Since    time.Duration
+	// ResetIsSet means that the group sets that key.
+	ResetIsSet bool
 
 	DeadLetters DeadLetters
 }
@@ -73,7 +75,8 @@ func (b *Broker) ShareGroup(overrides map[string]string) ShareGroup {
 		return v
 	}
 	number := func(key string) int { return int(b.groupNumber(key, overrides)) }
-	reset := value("share.auto.offset.reset").(string)
+	resetValue, resetIsSet := b.groupValue("share.auto.offset.reset", overrides)
+	reset := resetValue.(string)
 	since, _ := strings.CutPrefix(reset, "by_duration:")
 	return ShareGroup{
 		DeliveryCountLimit: number("share.delivery.count.limit"),
@@ -83,6 +86,7 @@ func (b *Broker) ShareGroup(overrides map[string]string) ShareGroup {
 		ReadCommitted:      value("share.isolation.level") == "read_committed",
 		Earliest:           reset == "earliest",
 		Since:              readISODuration(since),
+		ResetIsSet:         resetIsSet,
 		DeadLetters: DeadLetters{
 			Topic: value(keyDeadLetterTopic).(string), CopyRecord: value("errors.deadletterqueue.copy.record.enable").(bool),
 			Prefix: b.values[deadLetterPrefix].parsed.(string), AutoCreate: b.values[deadLetterAutoCreate].parsed.(bool),

@@ -14,6 +14,7 @@ func TestShareGroup(t *testing.T) {
 		t.Errorf("without settings of its own a group has %+v", got)
 	}
 	own := usual
+	own.ResetIsSet = true
 	own.DeliveryCountLimit, own.ReadCommitted, own.Since = 3, true, 26*time.Hour+1500*time.Millisecond
 	if got := b.ShareGroup(pairs(
 		"share.delivery.count.limit", "3", "share.isolation.level", "read_committed", "share.auto.offset.reset", "by_duration:P1DT2H1.5S",

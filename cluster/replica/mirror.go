@@ -46,6 +46,12 @@ func (l *Leadership) foreignEnd() int64 {
 	return max(l.Mirror.Cut, l.RestoreTo)
 }
 
+// StartsWithinCopy reports whether the partition is a mirror, or was one and has deleted no record from after its cut.
+func (p *Partition) StartsWithinCopy() bool {
+	m := p.Leadership().Mirror
+	return m.State != "" && p.log.LogStartOffset() <= m.Cut
+}
+
 // ReadOnly reports whether only the link may write. The partition's transactions are then the source's.
 func (m Mirrored) ReadOnly() bool { return metadata.Mirror{State: m.State}.ReadOnly() }
 

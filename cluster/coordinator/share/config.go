@@ -22,6 +22,8 @@ type Settings struct {
 	DeadLetters bool
 	// Begin returns share.auto.offset.reset as a timestamp for ListOffsets.
 	Begin func(now time.Time) int64
+	// BeginIsDefault means that the group does not set share.auto.offset.reset.
+	BeginIsDefault bool
 }
 
 // States stores the state of share-partitions. state.Client implements it.

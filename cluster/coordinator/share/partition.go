@@ -83,6 +83,10 @@ func (p *Partition) resetOffset(done func(int64, *protocol.Error)) {
 			done(at.Offset, err)
 		},
 	}
+	// A cluster link copies no positions, so any record of a mirror may be waiting for the group, and so may those after the cut.
+	if p.m.cfg.Settings(p.key.Group).BeginIsDefault && p.log.StartsWithinCopy() {
+		lookup.Query.Timestamp = protocol.EarliestTimestamp
+	}
 	lookup.Wake()
 }
 
