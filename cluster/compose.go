@@ -50,7 +50,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 	}
 	n.links = link.NewManager(link.Config{
 		NodeID: n.cfg.Broker.NodeID, Control: n.control, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns,
-		Peers: n.peers, Connect: n.env.Sources,
+		Settings: n.live.Current, Peers: n.peers, Connect: n.env.Sources,
 		Clock: n.env.Clock, Majority: &n.majority, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
 	if err := n.control.DropOutdatedMetadata(); err != nil {

@@ -29,7 +29,7 @@ func (f *fetcher) prepare(t *serial.Task) (arrived []*feed) {
 		theirs, settingsErr := settings.get(e.route.Topic)
 		start, startErr := starts.get(e.route.Partition)
 		end, endErr := ends.get(e.route.Partition)
-		e.start, e.end, e.compacted, e.tombstoneLife = start, end, configs.MirrorCompacted(theirs), tombstoneLife(theirs)
+		e.start, e.end, e.compacted, e.tombstoneLife = start, end, configs.MirrorCompacted(theirs.mirrored), tombstoneLife(theirs.mirrored)
 		e.err = cmp.Or(err, startErr, endErr, settingsErr)
 	}
 	firsts := f.findFirsts(t, arrived)

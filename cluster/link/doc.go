@@ -26,10 +26,11 @@
 //  7. What the source has is current here, or is named as an omission. A status, a trial and a promotion find omissions with the
 //     same functions, and a failover repeats those of the status.
 //  8. A schema id never gets a second meaning: the source's schemas are mirrored or named, and new ids avoid the source's.
-//  9. A repeated EndTxn is confirmed only if the source has completed that commit, and the mirrors have all its records.
+//  9. A repeated EndTxn is confirmed only if the source has completed that commit, and a planned promotion has taken all its topics.
+//  10. A mirror is at least as durable as its source, unless the operator chooses otherwise. What differs is named.
 //
-// cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, stalls.go rule 5, topics.go, acls.go and leftovers.go rule 6,
-// omissions.go rule 7, schemas.go rule 8, and commits.go rule 9.
+// cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, holdup.go rule 5, topics.go, acls.go and leftovers.go rule 6,
+// omissions.go rule 7, schemas.go rule 8, commits.go rule 9, and topic_settings.go rule 10.
 //
 // # Promotion
 //

@@ -43,6 +43,8 @@ type link struct {
 	sync     syncState // of the coordinator
 	// described is when syncTopics has last compared the settings of all mirrors. Zero makes that due.
 	described time.Time
+	// leftOut names, by topic, the settings of the source that its last comparison has not taken.
+	leftOut map[string]error
 
 	// Any goroutine reads these.
 	name   string
@@ -75,7 +77,7 @@ func (m *mirror) partitionID(index int) metadata.PartitionID {
 func (m *Manager) newLink(stored metadata.Link) *link {
 	l := &link{
 		m: m, name: stored.Name, logger: m.cfg.Logger.With("link", stored.Name), fetchers: map[fetcherKey]*fetcher{},
-		tasks: serial.Tasks{Clock: m.cfg.Clock, Executor: m.requests.Executor},
+		tasks: serial.Tasks{Clock: m.cfg.Clock, Executor: m.requests.Executor}, leftOut: map[string]error{},
 	}
 	l.configure(stored)
 	return l

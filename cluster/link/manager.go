@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
@@ -34,6 +35,8 @@ type Config struct {
 	Replicas     *replica.Manager
 	Groups       *group.Coordinator
 	Transactions *txn.Coordinator
+	// Settings returns the current settings of this broker.
+	Settings func() *configs.Broker
 	// Peers reaches the other brokers, and Connect a source.
 	Peers   peer.Client
 	Connect Connector

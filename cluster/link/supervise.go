@@ -43,7 +43,7 @@ func (l *link) supervise(t *serial.Task) {
 			steps = append(steps, step)
 		}
 	}
-	for _, run := range chunks(steps, chunkBytes, func(s metadata.MirrorStep) int { return 100 + 200*s.Partitions + 500*len(s.Failures) }) {
+	for _, run := range chunks(steps, chunkBytes, func(s metadata.MirrorStep) int { return 500 + 200*s.Partitions + 500*len(s.Failures) }) {
 		if _, err := l.m.change(t, &metadata.LinkChange{Link: l.Link, Steps: run}); err != nil {
 			l.logger.Debug("cannot store the progress of a link: will retry", "err", err)
 			return
@@ -63,6 +63,9 @@ func (l *link) nextStep(v *view, m *mirror) (step metadata.MirrorStep, due bool)
 		p := v.of(m, i)
 		settled, currentMs = settled && p.Settled == m.State, min(currentMs, p.CurrentMs)
 		cuts = append(cuts, metadata.Cut{Offset: p.End, SourceEnd: p.SourceEnd, ContactMs: p.ContactMs, OpenTxns: int64(p.OpenTxns)})
+		if m.Failover {
+			cuts[i].Start = p.Start
+		}
 		if histories[i].Merge(p.History) != histories[i] {
 			step.Histories[int32(i)] = p.History
 		}
@@ -74,7 +77,7 @@ func (l *link) nextStep(v *view, m *mirror) (step metadata.MirrorStep, due bool)
 	case settled && m.State == operations.MirrorStopping:
 		step.To, step.Cuts = operations.MirrorSealing, cuts
 	case settled && m.State == operations.MirrorSealing:
-		step.To = operations.MirrorPromoted
+		step.To, step.Unset = operations.MirrorPromoted, l.unpinned(m)
 	case m.State == operations.Mirroring && currentMs > image.MirrorCurrent(m.ID)+m.checkpointMs():
 		step.CurrentMs = currentMs
 		for _, c := range cuts {

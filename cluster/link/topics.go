@@ -60,7 +60,7 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 	if err != nil {
 		return s, err
 	}
-	weight := func(m metadata.MirrorTopic) int { return int(m.Partitions) + len(m.Configs) }
+	weight := func(m metadata.MirrorTopic) int { return int(m.Partitions) + len(m.Configs) + 1 }
 	for _, change.Topics = range chunks(wanted, recordsPerChange, weight) {
 		refused, err := l.m.change(t, &change)
 		if s.faults = append(s.faults, refused...); err != nil {
@@ -72,7 +72,9 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 		omitted[r.Topic] = true
 	}
 	s.mirrored = slices.DeleteFunc(s.mirrored, func(name string) bool { return omitted[name] })
-	if s.excuseSchemas(); all && change.Link.Revision == l.Revision {
+	l.nameDifferences(c, &s)
+	s.excuseSchemas()
+	if all && change.Link.Revision == l.Revision {
 		l.described = began
 	}
 	return s, aclErr
@@ -147,11 +149,14 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey, due []string) (
 		for _, leader := range theirs.leaders {
 			want.LeaderEpoch = max(want.LeaderEpoch, leader.epoch)
 		}
-		want.Configs, err = settings.get(name)
+		local, exists := l.m.image().Topic(name)
+		described, err := settings.get(name)
+		if err == nil {
+			l.leftOut[name] = l.planSettings(&want, local, described)
+		}
 		if theirs.err != nil && isStop(err) { // two permissions are missing
 			s.fault(name, "", err)
 		}
-		local, exists := l.m.image().Topic(name)
 		_, fresh := slices.BinarySearch(s.fresh, name)
 		switch err = cmp.Or(theirs.err, err, checkSchemas(&want)); {
 		case err != nil || !fresh:
@@ -162,7 +167,7 @@ func (l *link) planTopics(t *serial.Task, c *catalog, s *survey, due []string) (
 		}
 		if err != nil {
 			s.fault(name, "", err)
-		} else if fresh || exists && differs(local, &want) && !l.stopped(name) {
+		} else if fresh || exists && l.differs(local, &want) && !l.stopped(name) {
 			wanted, s.invalid = append(wanted, want), s.invalid || configs.ValidateTopic(want.Configs) != nil
 		}
 	}
@@ -182,13 +187,13 @@ func (l *link) changedTopics(c *catalog, s *survey) []string {
 	})
 }
 
-func differs(local *metadata.Topic, want *metadata.MirrorTopic) bool {
+func (l *link) differs(local *metadata.Topic, want *metadata.MirrorTopic) bool {
 	for key, value := range want.Configs {
 		if local.Configs[key] != value {
 			return true
 		}
 	}
-	return int(want.Partitions) > len(local.Partitions)
+	return int(want.Partitions) > len(local.Partitions) || !want.Settings.Equal(l.m.image().MirrorSettings(local.ID))
 }
 
 // stopped reports whether a mirror has a stopped partition. The source's topic may then be another one, whose settings could

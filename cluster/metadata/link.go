@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,14 +54,21 @@ type Cut struct {
 	SourceEnd int64 `json:"source_end"`
 	ContactMs int64 `json:"contact_ms"`
 	OpenTxns  int64 `json:"open_transactions"`
+	// Start is the log start offset at a failover, or else 0.
+	Start int64 `json:"start,omitempty"`
 }
 
 const linksResource, mirrorName = "links", "mirror"
 
 func noteMirror(topic UUID) note { return note{topic.String(), mirrorName} }
 
-// noteCuts lists the fields of each partition's Cut.
+// noteCuts lists the fields of each partition's Cut, but for Start.
 func noteCuts(topic UUID) note { return note{topic.String(), "mirror.cuts"} }
+
+// noteStarts lists each Cut.Start, unless all are 0.
+func noteStarts(topic UUID) note { return note{topic.String(), "mirror.starts"} }
+
+func noteSettings(topic UUID) note { return note{topic.String(), "mirror.settings"} }
 
 func noteCurrent(topic UUID) note { return note{topic.String(), "mirror.current"} }
 
@@ -154,20 +162,49 @@ func (m *MetadataImage) MirrorRemoval(t *Topic) (records []Record) {
 	return records
 }
 
+// MirrorSettings says why a mirror has some of its settings. It is empty for a mirror that an earlier release has described last.
+type MirrorSettings struct {
+	// Inherited lists the keys whose values the source's topic has from its brokers.
+	Inherited []string `json:"inherited,omitempty"`
+	// Raised holds the settings of durability that the link has given it. Any other value is the operator's.
+	Raised map[string]string `json:"raised,omitempty"`
+}
+
+// Equal reports whether both say the same.
+func (s MirrorSettings) Equal(other MirrorSettings) bool {
+	return slices.Equal(s.Inherited, other.Inherited) && maps.Equal(s.Raised, other.Raised)
+}
+
+// Record returns the record that stores s.
+func (s MirrorSettings) Record(topic UUID) Record { return noteSettings(topic).setJSON(s) }
+
+// MirrorSettings returns a copy that the caller may change.
+func (m *MetadataImage) MirrorSettings(topic UUID) (s MirrorSettings) {
+	noteSettings(topic).jsonIn(m, &s)
+	return s
+}
+
 // CutRecords returns the records that store the cuts of a topic's partitions.
 func CutRecords(topic UUID, cuts []Cut) []Record {
-	var numbers []int64
+	var numbers, starts []int64
 	for _, c := range cuts {
-		numbers = append(numbers, c.Offset, c.SourceEnd, c.ContactMs, c.OpenTxns)
+		numbers, starts = append(numbers, c.Offset, c.SourceEnd, c.ContactMs, c.OpenTxns), append(starts, c.Start)
 	}
-	return noteCuts(topic).setList(numbers)
+	if !slices.ContainsFunc(cuts, func(c Cut) bool { return c.Start > 0 }) {
+		starts = nil
+	}
+	return append(noteCuts(topic).setList(numbers), noteStarts(topic).setList(starts)...)
 }
 
 // Cuts returns nil before operations.MirrorSealing. It lacks the partitions that were added after the promotion.
 func (m *MetadataImage) Cuts(t *Topic) (cuts []Cut) {
 	if state := m.Mirror(t).State; state == operations.MirrorSealing || state == operations.MirrorPromoted {
 		for f := range slices.Chunk(noteCuts(t.ID).listIn(m), 4) {
-			cuts = append(cuts, Cut{f[0], f[1], f[2], f[3]})
+			cuts = append(cuts, Cut{Offset: f[0], SourceEnd: f[1], ContactMs: f[2], OpenTxns: f[3]})
+		}
+		starts := noteStarts(t.ID).listIn(m)
+		for i := range min(len(starts), len(cuts)) {
+			cuts[i].Start = starts[i]
 		}
 	}
 	return cuts
@@ -214,6 +251,7 @@ type MirrorTopic struct {
 	SourceID   UUID              `json:"source_id"`
 	Partitions int32             `json:"partitions"`
 	Configs    map[string]string `json:"configs"`
+	Settings   MirrorSettings    `json:"settings,omitzero"`
 	// Replicas and LeaderEpoch are the highest at the source.
 	Replicas    int   `json:"replicas"`
 	LeaderEpoch int32 `json:"leader_epoch"`
@@ -234,6 +272,8 @@ type MirrorStep struct {
 	Ends       []int64                 `json:"ends,omitzero"` // with CurrentMs
 	Failures   map[int32]string        `json:"failures,omitzero"`
 	Histories  map[int32]MirrorHistory `json:"histories,omitempty"`
+	// Unset lists the settings that the topic loses with operations.MirrorPromoted.
+	Unset []string `json:"unset,omitzero"`
 }
 
 // ACLChange adds or removes a link's copy of an ACL.

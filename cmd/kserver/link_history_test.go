@@ -34,6 +34,19 @@ func TestLinkFollowsRetentionInItsFirstCopy(t *testing.T) {
 }
 
 // kafka-go reads such a log again and again. On Kafka, records follow every batch that compaction has emptied.
+// The source has deleted what the group has read since its offset was copied. Most consumers would reset such an offset to the end.
+func TestFailoverLeavesNoOffsetBeforeTheStart(t *testing.T) {
+	t.Parallel()
+	source, from, _ := linkSource(t)
+	source.prints("a\n", words("consume orders -n 1 --group billing")...)
+	u, _ := linkTo(t, from, "--topics orders")
+	u.awaitOutput("1 group, as of", words("link status prod")...)
+	source.run(exitOK, words("topic delete-records orders --before 2")...)
+	u.awaitOutput("c\n", words("consume orders -n 1")...)
+	u.run(exitOK, words("link failover prod")...)
+	u.contains(exitOK, "group describe billing", "orders 0 2 3 1")
+}
+
 func TestFailoverEndsInNoEmptyBatch(t *testing.T) {
 	t.Parallel()
 	s, u := linkOddSource(t, "compact")

@@ -136,7 +136,11 @@ func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *me
 	if err != nil {
 		return nil, err
 	}
-	if records = append(records, settings...); int(want.Partitions) > len(t.Partitions) {
+	records = append(records, settings...)
+	if want.Adopt == t.ID || !want.Settings.Equal(image.MirrorSettings(t.ID)) {
+		records = append(records, want.Settings.Record(t.ID))
+	}
+	if int(want.Partitions) > len(t.Partitions) {
 		added, err := pl.add(t, int(want.Partitions)-len(t.Partitions), len(t.Partitions[0].Target()))
 		if err != nil {
 			return nil, err
@@ -185,8 +189,8 @@ func (c *Controller) planNewMirror(
 	for _, p := range t.Partitions {
 		p.LeaderEpoch = m.FirstEpoch
 	}
-	records := appendTopic([]metadata.Record{m.Record(t.ID), metadata.MirrorCurrentRecord(t.ID, m.SinceMs)}, t)
-	return append(records, c.noteGrowing(image, &create, t)...), nil
+	notes := []metadata.Record{m.Record(t.ID), metadata.MirrorCurrentRecord(t.ID, m.SinceMs), want.Settings.Record(t.ID)}
+	return append(appendTopic(notes, t), c.noteGrowing(image, &create, t)...), nil
 }
 
 // nextMirrorState holds the only steps that a mirror can take.
@@ -223,6 +227,10 @@ func (c *Controller) planMirrorSteps(image *metadata.MetadataImage, l *metadata.
 				return nil, errLinkChanged
 			}
 			records = append(append(records, metadata.CutRecords(t.ID, s.Cuts)...), image.PromotedBy(l).Set(t.Name, ""))
+		case operations.MirrorPromoted:
+			for _, key := range s.Unset {
+				records = append(records, &metadata.ConfigRecord{Resource: metadata.TopicResource(t.Name), Name: key})
+			}
 		}
 		records = append(records, m.Record(t.ID))
 	}

@@ -67,7 +67,7 @@ func (m Topics) Mirroring(name string) group.Mirroring {
 	}
 	result := group.Mirroring{SinceMs: mirror.SinceMs, UntilMs: mirror.StoppedMs}
 	for _, cut := range image.Cuts(t) {
-		result.Cuts = append(result.Cuts, cut.Offset)
+		result.Cuts = append(result.Cuts, group.Cut{Start: cut.Start, End: cut.Offset})
 	}
 	return result
 }

@@ -25,9 +25,12 @@ const maxAhead = 2 * clock.MaxSkew
 type Mirroring struct {
 	// SinceMs and UntilMs bound the time of copying, in Unix milliseconds. UntilMs is math.MaxInt64 while it lasts.
 	SinceMs, UntilMs int64
-	// Cuts holds the offset at which copying has ended in each partition, once that is known.
-	Cuts []int64
+	// Cuts has an entry for each partition, once it is known where copying has ended.
+	Cuts []Cut
 }
+
+// Cut bounds the copied offsets of a partition. Both ends are inclusive.
+type Cut struct{ Start, End int64 }
 
 // Copy holds the offsets of a group at the source.
 type Copy struct {

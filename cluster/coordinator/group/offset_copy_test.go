@@ -74,7 +74,7 @@ func (c *copier) expect(want int64) {
 }
 
 func (c *copier) cutAt(offset int64) {
-	c.mirroring = group.Mirroring{UntilMs: c.time.Now().UnixMilli(), Cuts: []int64{offset}}
+	c.mirroring = group.Mirroring{UntilMs: c.time.Now().UnixMilli(), Cuts: []group.Cut{{End: offset}}}
 }
 
 func TestCopyFromTheFutureIsReplaced(t *testing.T) {
