@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/internal/testkit"
 )
 
 func TestShareGroupSkipsNothingAfterAMove(t *testing.T) {
@@ -36,4 +39,39 @@ func TestShareGroupSkipsNothingAfterAMove(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestShareGroupKeepsItsOwnResetAfterAMove(t *testing.T) {
+	t.Parallel()
+	_, from, _ := linkSource(t)
+	u, to := linkTo(t, from, "--topics orders")
+	u.awaitMirrored(3)
+	u.run(exitOK, words("link failover prod")...)
+	connect := func(options ...kgo.Opt) *kgo.Client {
+		cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(to))...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(cl.Close)
+		return cl
+	}
+	latest := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("latest")}},
+	}}}
+	if resp, err := latest.RequestWith(t.Context(), connect()); err != nil || resp.Resources[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+	u.run(exitOK, words("topic create later")...) // the broker then has the setting too
+	worker := connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("orders"))
+	testkit.Slow.WaitFor(t, "a record", func() bool {
+		u.run(exitOK, words("produce orders -v new")...)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		records := worker.PollFetches(ctx).Records()
+		if len(records) > 0 && string(records[0].Value) != "new" {
+			t.Errorf("the group starts at offset %d", records[0].Offset)
+		}
+		return len(records) > 0
+	})
 }
