@@ -17,7 +17,7 @@ const (
 )
 
 // Check returns the reasons why s cannot read data that was written with writer, by the rules of
-// "Schema Resolution" in Avro's specification. As in Java, logical types play no part.
+// "Schema Resolution" in Avro's specification. Unlike in Java, a value must also keep its meaning; see keepsMeaning.
 func (s *Schema) Check(writer format.Schema, _ format.Policy) ([]format.Reason, error) {
 	w, ok := writer.(*Schema)
 	if !ok {
@@ -50,7 +50,7 @@ func (c *resolver) reads(r, w *node) bool {
 		return false
 	}
 	if r.kind != "union" && w.kind != "union" {
-		if !c.matches(r, w) {
+		if !c.matches(r, w) || !keepsMeaning(r, w) {
 			return false
 		}
 		if !r.named() && r.elements == nil {
@@ -104,12 +104,45 @@ func promotes(from, to string) bool {
 	return from == "string" && to == "bytes" || from == "bytes" && to == "string"
 }
 
+// keepsMeaning reports whether a value of w means the same to a reader of r. A logical type cannot be added or removed either: the
+// unit of a plain number is unknown, and a detour through one would allow any change.
+func keepsMeaning(r, w *node) bool {
+	fits := r.precision == 0 || r.precision >= w.precision
+	return r.meaning() == w.meaning() && r.scale == w.scale && fits
+}
+
+// meaning returns the logical type, unless it leaves the values as they are.
+func (n *node) meaning() string {
+	if n.logical == "uuid" {
+		return ""
+	}
+	return n.logical
+}
+
+// misreadingBranch returns the position of the branch of r that gets the values of w, if that changes their meaning, or else -1.
+// A reader prefers the same type to one that only matches, and ignores logical types in that choice.
+func (c *resolver) misreadingBranch(r, w *node) int {
+	if w.kind == "record" { // it has no logical type, and a union may have thousands
+		return -1
+	}
+	c.steps -= len(r.branches)
+	i := slices.IndexFunc(r.branches, func(b *node) bool { return b.kind == w.kind && b.name == w.name })
+	if i < 0 {
+		i = slices.IndexFunc(r.branches, func(b *node) bool { return c.matches(b, w) })
+	}
+	if i < 0 || keepsMeaning(r.branches[i], w) {
+		return -1
+	}
+	return i
+}
+
 func (c *resolver) readsContent(r, w *node) bool {
 	switch {
 	case w.kind == "union":
 		return !slices.ContainsFunc(w.branches, func(b *node) bool { return !c.reads(r, b) })
 	case r.kind == "union":
-		return slices.ContainsFunc(r.branches, func(b *node) bool { return c.reads(b, w) })
+		readable := slices.ContainsFunc(r.branches, func(b *node) bool { return c.reads(b, w) })
+		return readable && c.misreadingBranch(r, w) < 0
 	case r.kind == "fixed":
 		return r.size == w.size
 	case r.kind == "enum":

@@ -2,6 +2,7 @@ package avro
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -86,5 +87,61 @@ func TestCheckIsBounded(t *testing.T) {
 	namesakes := `[` + repeat(`{"type":"fixed","name":"n%[1]d.F","size":%[1]d}`, 3000) + `]`
 	if _, err := mustParse(t, namesakes).Check(mustParse(t, namesakes), format.Strict); !errors.Is(err, format.ErrTooComplex) {
 		t.Error(err)
+	}
+}
+
+func TestLogicalTypesKeepTheirMeaning(t *testing.T) {
+	of := func(kind, logical string) string { return `{"type":"` + kind + `","logicalType":"` + logical + `"}` }
+	decimal := func(precision, scale int) string {
+		return fmt.Sprintf(`{"type":"bytes","logicalType":"decimal","precision":%d,"scale":%d}`, precision, scale)
+	}
+	fixed := func(size int, more string) string {
+		return fmt.Sprintf(`{"type":"fixed","name":"F","size":%d%s}`, size, more)
+	}
+	const cents = `,"logicalType":"decimal","precision":9,"scale":2`
+	for _, c := range []struct {
+		old, new          string
+		backward, forward bool
+	}{
+		{old: decimal(9, 2), new: decimal(9, 4)},
+		{old: decimal(9, 2), new: decimal(11, 4)},
+		{old: decimal(2000, 1001), new: decimal(2000, 1002)},
+		{old: decimal(9, 2), new: decimal(12, 2), backward: true},
+		{decimal(9, 0), `{"type":"bytes","logicalType":"decimal","precision":9}`, true, true},
+		{old: decimal(9, 2), new: `"bytes"`},
+		{old: decimal(9, 2), new: `"string"`},
+		{old: decimal(9, 2), new: of("bytes", "big-decimal")},
+		{old: fixed(12, cents), new: fixed(12, `,"logicalType":"decimal","precision":9,"scale":4`)},
+		{old: fixed(12, cents), new: fixed(12, `,"logicalType":"duration"`)},
+		{old: fixed(12, ""), new: fixed(12, `,"logicalType":"duration"`)},
+		{old: fixed(16, cents), new: fixed(16, `,"logicalType":"uuid"`)},
+		{old: of("long", "timestamp-millis"), new: of("long", "timestamp-micros")},
+		{old: of("long", "timestamp-micros"), new: of("long", "timestamp-nanos")},
+		{old: of("long", "timestamp-millis"), new: of("long", "local-timestamp-millis")},
+		{old: of("long", "timestamp-millis"), new: `"long"`},
+		{old: of("long", "timestamp-millis"), new: `"double"`},
+		{old: of("int", "time-millis"), new: of("long", "time-micros")},
+		{old: of("int", "date"), new: of("long", "timestamp-millis")},
+		{old: of("int", "date"), new: of("int", "time-millis")},
+		{`"string"`, of("string", "uuid"), true, true},
+		{fixed(16, ""), fixed(16, `,"logicalType":"uuid"`), true, true},
+		{`"string"`, of("string", "varchar"), true, true}, // readers ignore these two
+		{`"long"`, of("long", "date"), true, true},
+	} {
+		for _, around := range []string{
+			`%s`, `["null",%s]`, record(`{"name":"f","type":{"type":"array","items":{"type":"map","values":["null",%s]}}}`),
+		} {
+			before, after := mustParse(t, fmt.Sprintf(around, c.old)), mustParse(t, fmt.Sprintf(around, c.new))
+			backward, _ := after.Check(before, format.Strict)
+			forward, _ := before.Check(after, format.Lenient)
+			if (backward == nil) != c.backward || (forward == nil) != c.forward {
+				t.Errorf("from %s to %s in %s:\nbackward %v\nforward %v", c.old, c.new, around, backward, forward)
+			}
+		}
+	}
+	// A reader takes the branch of the writer's type, even if a later one would keep the meaning.
+	reasons, _ := mustParse(t, `["double",`+of("long", "timestamp-millis")+`]`).Check(mustParse(t, `"long"`), format.Strict)
+	if len(reasons) != 1 || reasons[0].Type != "LOGICAL_TYPE_MISMATCH" || reasons[0].Path != "/1/logicalType" {
+		t.Error(reasons)
 	}
 }

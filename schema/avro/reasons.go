@@ -42,6 +42,9 @@ func (e *explainer) explain(r, w *node, below ...string) {
 		}
 	case r.kind == "union":
 		e.union(r, w)
+	case e.matches(r, w) && !keepsMeaning(r, w):
+		e.add("LOGICAL_TYPE_MISMATCH", "logicalType", "%s in the %s schema would misread %s in the %s schema: add a new field instead",
+			describeLogical(r), format.Reader, describeLogical(w), format.Writer)
 	case r.kind != w.kind:
 		e.add("TYPE_MISMATCH", "", "the type %s in the %s schema cannot read the type %s in the %s schema", r, format.Reader, w,
 			format.Writer)
@@ -52,7 +55,21 @@ func (e *explainer) explain(r, w *node, below ...string) {
 	}
 }
 
+func describeLogical(n *node) string {
+	switch {
+	case n.precision > 0 || n.scale > 0:
+		return fmt.Sprintf("a decimal with the precision %d and the scale %d", n.precision, n.scale)
+	case n.logical != "":
+		return "the logical type " + n.logical
+	}
+	return "the plain type " + n.String()
+}
+
 func (e *explainer) union(r, w *node) {
+	if i := e.misreadingBranch(r, w); i >= 0 {
+		e.explain(r.branches[i], w, strconv.Itoa(i))
+		return
+	}
 	i := slices.IndexFunc(r.branches, func(b *node) bool { return b.kind == w.kind && e.matches(b, w) })
 	if i < 0 {
 		e.add("MISSING_UNION_BRANCH", "", "the union in the %s schema lacks the type %s, which the %s schema allows",

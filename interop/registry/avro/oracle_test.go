@@ -115,7 +115,8 @@ func TestSchemaAvroOracle(t *testing.T) {
 		default:
 			incompatible++
 		}
-		got := r.ask(fmt.Sprint("pair-", i), q)
+		got, changesMeaning := r.ask(fmt.Sprint("pair-", i), q)
+		want.Compatible = want.Compatible && !changesMeaning
 		if got == want || got.Invalid != "" && want.Invalid != "" {
 			continue
 		}
@@ -142,17 +143,19 @@ type response struct {
 	Messages        []string
 }
 
-// ask registers the writer, looks it up, and checks the reader against it.
-func (r registry) ask(subject string, q question) answer {
+// ask registers the writer, looks it up, and checks the reader against it. changesMeaning reports a refused change of a logical type,
+// which Java ignores.
+func (r registry) ask(subject string, q question) (_ answer, changesMeaning bool) {
 	refers := q.Dependency != ""
 	if registered := r.post("/subjects/"+subject+"/versions", q.Writer, refers); registered.ErrorCode != 0 {
-		return answer{Invalid: cmp.Or(registered.Message, "no message")}
+		return answer{Invalid: cmp.Or(registered.Message, "no message")}, false
 	}
 	verdict := r.post("/compatibility/subjects/"+subject+"/versions/latest?verbose=true", q.Reader, refers)
 	if !verdict.IsCompatible && len(verdict.Messages) == 0 {
 		r.t.Errorf("%s is refused without a reason", subject)
 	}
-	return answer{Invalid: verdict.Message, Text: r.post("/subjects/"+subject, q.Writer, refers).Schema, Compatible: verdict.IsCompatible}
+	got := answer{Invalid: verdict.Message, Text: r.post("/subjects/"+subject, q.Writer, refers).Schema, Compatible: verdict.IsCompatible}
+	return got, strings.Contains(strings.Join(verdict.Messages, ""), "LOGICAL_TYPE_MISMATCH")
 }
 
 // post sends a schema. The only error that it returns is that of an invalid schema.
