@@ -135,9 +135,10 @@ func (n *Node) composeShares(shares *backend.Shares) error {
 	shares.States = n.shareClient
 	n.shares = share.NewManager(share.Config{
 		Replicas: n.replicas, States: n.shareClient, Settings: n.shareSettings, DeadLetters: n.deadLetterWriter(),
-		MaxSessions: func() int { return n.live.Current().Shares.Sessions },
-		Do:          func(f func()) { n.env.Do(0, f) },
-		Clock:       n.env.Clock,
+		RestoredEnds: func(topic [16]byte) []int64 { return n.control.Image().RestoredEnds(topic) },
+		MaxSessions:  func() int { return n.live.Current().Shares.Sessions },
+		Do:           func(f func()) { n.env.Do(0, f) },
+		Clock:        n.env.Clock,
 	})
 	return nil
 }

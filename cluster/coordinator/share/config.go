@@ -39,6 +39,8 @@ type Config struct {
 	DeadLetters *deadletter.Writer
 	// Settings returns a group's current settings. It must not block.
 	Settings func(group string) Settings
+	// RestoredEnds is metadata.MetadataImage.RestoredEnds of the current image.
+	RestoredEnds func(topic [16]byte) []int64
 	// MaxSessions is group.share.max.share.sessions.
 	MaxSessions func() int
 	// Do schedules a function that may block.

@@ -73,9 +73,13 @@ func (p *Partition) load() {
 
 // resetOffset finds the offset that share.auto.offset.reset selects, and calls done on a worker.
 func (p *Partition) resetOffset(done func(int64, *protocol.Error)) {
+	begin := p.m.cfg.Settings(p.key.Group).Begin(p.m.cfg.Clock.Now())
+	if p.mayHaveLostPosition() {
+		begin = protocol.EarliestTimestamp
+	}
 	lookup := &replica.OffsetLookup{
 		Partition: p.log, Do: p.m.cfg.Do,
-		Query: replica.OffsetQuery{Timestamp: p.m.cfg.Settings(p.key.Group).Begin(p.m.cfg.Clock.Now()), CurrentLeaderEpoch: p.epoch},
+		Query: replica.OffsetQuery{Timestamp: begin, CurrentLeaderEpoch: p.epoch},
 		Done: func(at replica.OffsetAndTimestamp, err *protocol.Error) {
 			if err == nil && at.Offset < 0 { // no record is that recent
 				at, err = p.log.ListOffset(protocol.LatestTimestamp, p.epoch, replica.ReadUncommitted)
@@ -88,6 +92,17 @@ func (p *Partition) resetOffset(done func(int64, *protocol.Error)) {
 		lookup.Query.Timestamp = protocol.EarliestTimestamp
 	}
 	lookup.Wake()
+}
+
+// mayHaveLostPosition reports whether a group without a state may have records waiting, because a restore brings back no
+// positions. That ends when the log has deleted a record from after the restore.
+func (p *Partition) mayHaveLostPosition() bool {
+	ends := p.m.cfg.RestoredEnds(p.key.Topic)
+	var end int64 // of a partition that was added later
+	if int(p.key.Partition) < len(ends) {
+		end = ends[p.key.Partition]
+	}
+	return ends != nil && p.log.Log().LogStartOffset() <= end
 }
 
 // serve starts to serve fetches from the stored state.
