@@ -34,7 +34,6 @@ const (
 
 // recoverySettings has a hundredth of the default intervals.
 var recoverySettings = map[string]string{
-	"log.remote.storage.enable":           "true",
 	"remote.log.upload.max.delay.ms":      fmt.Sprint(recoveryUploadDelay.Milliseconds()),
 	"remote.log.backup.interval.ms":       "3000",
 	"remote.log.manager.task.interval.ms": "300",

@@ -97,6 +97,7 @@ func (cc *clusterClient) topicLosses(ctx context.Context, name string, change co
 			hidden = e.Name
 		}
 	}
+	delete(inherited, retention.Tiered) // the default backup does not prevent compaction
 	brokers, err := cc.inheritances(ctx, "", configChange{})
 	switch {
 	case err != nil && hidden != "":

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -63,18 +64,20 @@ func (b backups) afterDeletion(topic string) string {
 
 // afterTrim names the way back from a loss of a topic's records, or returns "". bySettings is false for DeleteRecords.
 func (b backups) afterTrim(loss command.Loss, bySettings bool) string {
-	if !slices.Contains(b.kept, loss.Topic) || b.point.Taken.IsZero() {
+	if !slices.Contains(b.kept, loss.Topic) {
 		return ""
 	}
 	age, kept := time.Duration(b.point.AgeMs)*time.Millisecond, time.Duration(b.point.RetentionMs)*time.Millisecond
-	before := "before " + b.point.Taken.Add(kept).UTC().Format(time.RFC3339)
+	before := "before " + cmp.Or(b.point.Taken, time.Now()).Add(kept).UTC().Format(time.RFC3339)
 	atPoint := "--at " + operations.PointTime(b.point.Taken)
 	how := atPoint + " at once, before the next recovery point"
-	switch {
-	case !b.point.KeepsDeleted || kept <= age:
-	case slices.Contains(b.tiered, loss.Topic) && !loss.EndsTiering:
-		how = before + ". If a deleted topic had that name, give this topic's id instead"
-	case bySettings:
+	switch keepsDeleted := b.point.KeepsDeleted && kept > age; {
+	case keepsDeleted && slices.Contains(b.tiered, loss.Topic) && !loss.EndsTiering:
+		return fmt.Sprintf("The backup keeps the deleted records. To get them back, run kserver restore topic %s --as NAME %s. "+
+			"If a deleted topic had that name, give this topic's id instead.", loss.Topic, before)
+	case b.point.Taken.IsZero():
+		return ""
+	case keepsDeleted && bySettings:
 		how = atPoint + " " + before
 	}
 	return fmt.Sprintf("The backup has the records up to %v ago. To get them back, run kserver restore topic %s --as NAME %s.",

@@ -4,9 +4,10 @@ package configs
 var remoteKeys = []*Def{
 	own(String, RemoteURL, "", notNull{},
 		"Object store for tiered storage and backups: s3://BUCKET/PREFIX, or file:///DIRECTORY for a directory that all brokers share. An s3 URL takes the options endpoint, region, style, credentials, encryption, kms-key and dialect, as in s3://logs/prod?endpoint=https://minio:9000. Each cluster needs its own prefix. Empty disables tiered storage."),
-	own(Boolean, remoteAllTopics, "false", nil,
-		"Backs up all topics: the controller sets remote.storage.enable=true on every topic, new or existing, that is not internal or "+
-			"compacted and has no value for that key. It applies if any broker has it."),
+	own(Boolean, remoteAllTopics, null, nil,
+		"Decides for the topics that are not compacted and have no value for remote.storage.enable. If it is not set, new ones are backed "+
+			"up, and stay whole on the disks. With false they are not backed up. With true the controller tiers them all, also the "+
+			"older ones without a backup. A value applies if any broker has it."),
 	own(String, remoteAccessKey, "", notNull{},
 		"Access key id for an s3 store. If empty, credentials come from the AWS environment variables, the AWS credentials file, or the role of the pod or machine."),
 	own(Password, remoteSecretKey, null, nil,

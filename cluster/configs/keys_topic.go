@@ -78,7 +78,8 @@ var topicKeys = []*Def{
 	obeyed(Boolean, "remote.log.delete.on.disable", "false", nil, ClusterWide,
 		"Must be true to switch remote.storage.enable off, which deletes the remote records."),
 	obeyed(Boolean, "remote.storage.enable", "false", nil, ClusterWide,
-		"Whether old segments move to the object store of remote.log.storage.url (KIP-405)."),
+		"Whether old segments move to the object store of remote.log.storage.url (KIP-405). Without a value, a new topic is backed up "+
+			"there, and stays whole on the disks. false declines that backup."),
 	obeyed(Long, "retention.bytes", "-1", nil, ClusterWide,
 		"Size of a partition above which its oldest segments are deleted, in bytes; -1 means no limit."),
 	obeyed(Long, "retention.ms", "604800000", atLeast(-1), ClusterWide,

@@ -15,7 +15,8 @@ type Remote struct {
 	SecretAccessKey string        // remote.log.storage.secret.access.key
 	RequestTimeout  time.Duration // remote.log.storage.request.timeout.ms
 
-	AllTopics      bool          // log.remote.storage.enable
+	AllTopics      bool          // log.remote.storage.enable is true
+	DefaultBackup  bool          // it is not set
 	TaskInterval   time.Duration // remote.log.manager.task.interval.ms
 	MaxUploadDelay time.Duration // remote.log.upload.max.delay.ms; negative means no limit
 	GracePeriod    time.Duration // remote.log.delete.grace.ms
@@ -64,7 +65,8 @@ func (p *parser) buildRemote(b *Broker) {
 		AccessKeyID:     p.text(remoteAccessKey),
 		SecretAccessKey: p.text(remoteSecretKey),
 		RequestTimeout:  p.duration("remote.log.storage.request.timeout.ms"),
-		AllTopics:       p.boolean(remoteAllTopics),
+		AllTopics:       p.values[remoteAllTopics].parsed == true,
+		DefaultBackup:   p.values[remoteAllTopics].parsed == nil,
 		TaskInterval:    p.duration("remote.log.manager.task.interval.ms"),
 		MaxUploadDelay:  p.duration("remote.log.upload.max.delay.ms"),
 		GracePeriod:     p.duration("remote.log.delete.grace.ms"),

@@ -26,6 +26,9 @@ var ErrTieringDisabled = protocol.Errorf(protocol.InvalidConfig,
 // Tiered reports whether a topic's overrides enable tiered storage. The key has no broker default.
 func Tiered(overrides map[string]string) bool { return isTrue(overrides[keyRemoteStorage]) }
 
+// DeletesOnDisable reports whether a topic's overrides consent to the loss of the records that only the store has.
+func DeletesOnDisable(overrides map[string]string) bool { return isTrue(overrides[keyDeleteOnDisable]) }
+
 // Protection says whether the new records of a topic reach the bucket of a cluster that has one.
 type Protection int
 
@@ -72,7 +75,7 @@ var retentionUnits = []retentionKeys{
 // to check. The error is a *protocol.Error of code INVALID_CONFIG with Kafka's message.
 func ValidateTiering(b *Broker, before, after map[string]string) error {
 	if !Tiered(after) {
-		if Tiered(before) && !isTrue(after[keyDeleteOnDisable]) {
+		if Tiered(before) && !DeletesOnDisable(after) {
 			return protocol.Errorf(protocol.InvalidConfig, "It is invalid to disable remote storage without deleting remote data. "+
 				"If you want to keep the remote data and turn to read only, please set `%[1]s=true,%[2]s=true`. "+
 				"If you want to disable remote storage and delete all remote data, please set `%[1]s=false,%[3]s=true`.",

@@ -187,6 +187,9 @@ func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
 		if b.Remote.AllTopics {
 			declared = append(declared, metadata.DeclareTiersAllTopics())
 		}
+		if b.Remote.DefaultBackup {
+			declared = append(declared, metadata.DeclareDefaultBackup())
+		}
 		if t, _ := configs.ResolveStored(b, "", nil); t.Log.Compact {
 			declared = append(declared, metadata.DeclareCompactsByDefault())
 		}

@@ -79,7 +79,7 @@ func (r settingRules) checkTopicSettings(image *metadata.MetadataImage, name str
 	if err := protocol.ValidateTopicName(name); err != nil {
 		return err
 	}
-	before := image.Configs(metadata.TopicResource(name))
+	before := image.OwnConfigs(metadata.TopicResource(name))
 	if err := r.validateTopic(before, withoutLegacySettings(before, after)); err != nil {
 		return err
 	}

@@ -21,8 +21,10 @@ const (
 	// storeKey is declared by a broker that has an object store: as 2 or more if it checks the store's id, as 3 or more if it also keeps
 	// older recovery points, and as 4 if it also keeps deleted records.
 	storeKey = "remote.log.storage"
-	// tiersAllKey is declared as 1 by a broker with log.remote.storage.enable.
+	// tiersAllKey is declared as 1 by a broker with log.remote.storage.enable=true.
 	tiersAllKey = "log.remote.storage"
+	// backsUpKey is declared as 1 by a broker that has an object store, and no value for log.remote.storage.enable.
+	backsUpKey = "backs.up"
 	// compactsKey is declared as 1 by a broker that has an object store, and compact in its log.cleanup.policy.
 	compactsKey = "log.compacts"
 	// registryKey is declared as 1 by a broker that serves the schema registry.
@@ -106,6 +108,15 @@ func DeclareTiersAllTopics() FeatureRange { return Declare(tiersAllKey, 1) }
 // TiersAllTopics reports whether the broker has declared that.
 func (b *Broker) TiersAllTopics() bool {
 	_, ok := b.Declared(tiersAllKey)
+	return ok
+}
+
+// DeclareDefaultBackup returns the feature range that declares that the broker backs up new topics by default.
+func DeclareDefaultBackup() FeatureRange { return Declare(backsUpKey, 1) }
+
+// BacksUpByDefault reports whether the broker has declared that.
+func (b *Broker) BacksUpByDefault() bool {
+	_, ok := b.Declared(backsUpKey)
 	return ok
 }
 

@@ -48,7 +48,7 @@ func (m *MetadataImage) StoreID() string {
 	}
 	if m.Position().Timeline == "" { // only a controller of an earlier release tiers topics without a timeline
 		for t := range m.Topics() {
-			if strings.EqualFold(strings.TrimSpace(t.Configs["remote.storage.enable"]), "true") {
+			if strings.EqualFold(strings.TrimSpace(t.Configs[TieringKey]), "true") {
 				return UnknownStoreID
 			}
 		}

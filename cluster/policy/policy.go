@@ -78,6 +78,12 @@ func Unprotected(image *metadata.MetadataImage, records []metadata.Record) (topi
 	return topics
 }
 
+// Allows reports whether topics may have a setting.
+func Allows(image *metadata.MetadataImage, key, value string) bool {
+	r := rulesOf(image)
+	return !slices.Contains(r.restricted, key) || r.allowed.Has(key, value)
+}
+
 // CheckUnprotected returns an error if a topic is protected. action completes "it cannot", as in "be deleted".
 func CheckUnprotected(image *metadata.MetadataImage, topic, action string) *protocol.Error {
 	if pattern := Protection(image, topic); pattern != "" {
@@ -165,10 +171,14 @@ func (v values) get(key string) string {
 	return value
 }
 
-func (v values) retention() retention.Limits {
+// retention returns what the topic keeps. The uploads of the default backup do not count: they yield to compaction.
+func (v values) retention(defaultBackup bool) retention.Limits {
 	deciding := make(map[string]string, len(retention.Keys))
 	for _, key := range retention.Keys {
 		deciding[key] = v.get(key)
+	}
+	if defaultBackup {
+		delete(deciding, retention.Tiered)
 	}
 	return retention.Of(deciding)
 }
@@ -187,7 +197,9 @@ func (r *rules) checkValues(topic string, v values) (err *protocol.Error) {
 
 // checkChangedValues judges a change of the settings of a topic. In an emergency, min.insync.replicas may have any value.
 func (r *rules) checkChangedValues(topic string, before, after values, emergency bool) (err *protocol.Error) {
-	if lowered := retention.Lowered(before.retention(), after.retention()); lowered != retention.All {
+	t, exists := r.image.Topic(topic)
+	defaultBackup := exists && r.image.HasDefaultBackup(t)
+	if lowered := retention.Lowered(before.retention(defaultBackup), after.retention(defaultBackup)); lowered != retention.All {
 		err = CheckUnprotected(r.image, topic, "get less retention: the change would delete "+lowered.Removes())
 	}
 	if r.endsBackup(before, after) {

@@ -197,6 +197,10 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
 	cfg.Log.RetentionHeldUntil = p.retentionHeldUntil(image, t, cfg.Log.RetentionMs)
 	p.cfg.Minimum.Load().Raise(&cfg.Log, t.Configs)
+	backupOnly := image.HasDefaultBackup(t)
+	if backupOnly { // the disks have all its records, so the segments in the bucket can go without consent
+		cfg.Log.LocalRetentionMs, cfg.Log.LocalRetentionBytes, cfg.DeleteOnDisable = -1, -1, true
+	}
 	mirror := image.Mirror(t)
 	if cfg.Log.Mirror = mirror.ReadOnly(); cfg.Log.Mirror {
 		cfg.Log.CompactionDelayMs = configs.MirrorCompactionDelay.Milliseconds()
@@ -210,7 +214,7 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	if cfg.Log.FlushMessages > 1 {
 		p.noteLostTails(image, before, t, known)
 	}
-	p.applyTiering(before, t, &cfg)
+	p.applyTiering(before, t, &cfg, backupOnly)
 	p.assignDirs(t)
 	if c := p.coordinators[t.Name]; c != nil {
 		p.load(c, before, t)

@@ -21,10 +21,10 @@ func (p *Publisher) startTiering(image *metadata.MetadataImage) {
 }
 
 // applyTiering updates the tiering tasks of a topic whose replicas have been updated.
-func (p *Publisher) applyTiering(before, t *metadata.Topic, cfg *configs.Topic) {
+func (p *Publisher) applyTiering(before, t *metadata.Topic, cfg *configs.Topic, backupOnly bool) {
 	if p.tiering {
 		p.cfg.Tier.Apply(t, tier.Settings{
-			Enabled: cfg.Log.Tiered, CopyDisabled: cfg.CopyDisabled, DeleteOnDisable: cfg.DeleteOnDisable,
+			Enabled: cfg.Log.Tiered, BackupOnly: backupOnly, CopyDisabled: cfg.CopyDisabled, DeleteOnDisable: cfg.DeleteOnDisable,
 			CopyLagMs: cfg.CopyLagMs, CopyLagBytes: cfg.CopyLagBytes, Limits: limitsOf(&cfg.Log),
 		})
 	} else if cfg.Log.Tiered && (before == nil || !configs.Tiered(before.Configs)) {

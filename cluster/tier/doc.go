@@ -11,6 +11,7 @@
 //	leader    fence.go      read the manifest, compare it with the log, and write it with this epoch
 //	          retention.go  raise the log start, write the manifest, and delete the objects when they have expired
 //	          upload.go     write the records, then the index, then the manifest
+//	          rescue.go     pin the records that are deleted before their upload, and upload them
 //	          merge.go      replace small segments in which no recovery point ends by one
 //	          sweep.go      delete the objects that the manifest does not name
 //	follower  follower.go   read the manifest, and tell the log what it may delete
@@ -59,7 +60,8 @@
 //     permission, and a follower trusts only a manifest that its current leader wrote.
 //   - An object is deleted only after a manifest without it was written, and no recovery point needs it.
 //   - The manifest notes the offsets that the log start passes, and their segments stay until that note
-//     is older than remote.log.backup.retention.ms. So undoing a deletion needs no recovery point.
+//     is older than remote.log.backup.retention.ms. So undoing a deletion needs no recovery point. Records that the
+//     store lacks are uploaded first.
 //   - Records leave the bucket only by retention, by a deletion that the metadata or an operator confirms,
 //     after an unclean election, or after a claim of the bucket. In any other case, a leader whose log
 //     lacks uploaded records stops uploading.
@@ -80,8 +82,8 @@
 //   - A segment expires by its largest timestamp or by the time of its upload, whichever is earlier, so
 //     that a timestamp in the future does not keep all later segments.
 //   - The active segment is rolled when its oldest record has waited for the upload time limit, unless
-//     the topic delays uploads with remote.copy.lag.ms and remote.copy.lag.bytes.
-//   - Those settings delay an upload only until the next recovery point.
+//     the topic delays uploads with remote.copy.lag.ms and remote.copy.lag.bytes, or is only backed up.
+//   - Those settings delay an upload only until the next recovery point, or the deletion of the records.
 //
 // # Concurrency
 //

@@ -74,6 +74,8 @@ type Settings struct {
 	Enabled         bool // remote.storage.enable
 	CopyDisabled    bool // remote.log.copy.disable
 	DeleteOnDisable bool // remote.log.delete.on.disable
+	// BackupOnly means that the log rolls and deletes its segments as if it were not tiered, and the store follows it.
+	BackupOnly bool
 	// CopyLagMs and CopyLagBytes are remote.copy.lag.ms and remote.copy.lag.bytes. -1 means the local retention.
 	CopyLagMs, CopyLagBytes int64
 	// Limits say which records the topic keeps. They are zero if it has no backup.

@@ -177,7 +177,7 @@ func (l *leader) expired(segments []manifest.Segment) int {
 			newest = min(newest, s.MaxTimestamp)
 		}
 		tooOld := maxMs >= 0 && now-newest > maxMs
-		pastLimit := (tooOld || excess >= s.Bytes) && s.End <= l.log.RetentionEnd()
+		pastLimit := (tooOld || excess >= s.Bytes) && s.End <= l.log.RetentionEnd() && !l.settings.Load().BackupOnly
 		if s.End > highWatermark || (s.End > start && !pastLimit) {
 			return i
 		}

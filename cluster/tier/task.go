@@ -42,20 +42,29 @@ type task struct {
 	historyBytes atomic.Int64
 	started      time.Time
 
-	// shareMu guards share, the partition's part of the last cut. It is held while the log is pinned for that.
+	// raised is the highest argument of raiseStart.
+	raised atomic.Int64
+
+	// shareMu guards share, the partition's part of the last cut, and rescues, oldest first. It is held while the log is pinned.
 	shareMu sync.Mutex
 	share   *share
+	rescues []*rescue
 
 	// Only steps use these. turn is the next upload's place in the queue for the quota, if it has one. sent counts
-	// the bytes of all uploads. raised is the highest argument of raiseStart.
-	turn         *throttle.Turn
-	sent, raised int64
+	// the bytes of all uploads.
+	turn *throttle.Turn
+	sent int64
 }
 
 func (m *Manager) newTask(p *partition, r *replica.Partition, s Settings) *task {
 	l := r.Leadership()
 	t := &task{job: m.newJob(m.readers), p: p, replica: r, log: r.Log(), epoch: l.LeaderEpoch, leading: l.IsLeader, enabled: s.Enabled}
-	t.started, t.release = t.now(), t.cancelTurn
+	t.started, t.release = t.now(), func() {
+		t.cancelTurn()
+		for t.firstRescue() != nil {
+			t.endRescue()
+		}
+	}
 	if t.settings.Store(&s); t.leading {
 		t.pool = m.uploaders
 	}
@@ -64,6 +73,9 @@ func (m *Manager) newTask(p *partition, r *replica.Partition, s Settings) *task 
 
 func (m *Manager) startTask(p *partition, r *replica.Partition, s Settings) *task {
 	t := m.newTask(p, r, s)
+	if t.leading && t.enabled {
+		t.log.BeforeDeletion(t.beforeDeletion)
+	}
 	if t.leading {
 		t.start((&leader{task: t}).step, 0)
 	} else {
@@ -90,6 +102,7 @@ func (t *task) start(step func() (time.Duration, error), delay time.Duration) {
 		delay, err := step()
 		if err != nil && (t.backoff.AtMax() || t.finishes() && !t.hasRole()) { // a pin takes disk space
 			t.unsettled().settle(uploadFails)
+			t.giveUpOldRescues(err)
 		}
 		return delay, err
 	}
@@ -145,11 +158,15 @@ func (t *task) fulfil(s *share, mark operations.Mark) {
 }
 
 // logStart returns the offset from which the store is to have the log. A DeleteRecords after a cut does not count until the
-// share is settled: the point needs the records that their consumer had not yet processed.
+// share is settled: the point needs the records that their consumer had not yet processed. Nor does a deletion count
+// while its records are being rescued.
 func (t *task) logStart() int64 {
-	start := t.log.LogStartOffset()
+	start := t.log.LogStartOffset() // first, because a rescue begins before it rises
 	if s := t.unsettled(); s != nil {
-		return min(start, max(s.pinned.Start, t.raised))
+		start = min(start, max(s.pinned.Start, t.raised.Load()))
+	}
+	if r := t.firstRescue(); r != nil {
+		start = min(start, max(r.Start, t.raised.Load()))
 	}
 	return start
 }
@@ -185,7 +202,7 @@ func (t *task) setUploaded(end int64) {
 
 // raiseStart raises the log start offset durably, if it is below offset.
 func (t *task) raiseStart(offset int64) error {
-	if t.raised = max(t.raised, offset); offset <= t.log.LogStartOffset() || t.deleted {
+	if t.raised.Store(max(t.raised.Load(), offset)); offset <= t.log.LogStartOffset() || t.deleted {
 		return nil
 	}
 	if !t.current() {

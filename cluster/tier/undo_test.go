@@ -2,6 +2,7 @@ package tier
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -68,6 +69,7 @@ func TestDeletedRecordsStayForTheRetention(t *testing.T) {
 
 func TestCopyPassesRecordsThatWereNeverUploaded(t *testing.T) {
 	c := newHistoryWorld(t, day)
+	c.out.Log().BeforeDeletion(func(int64) {}) // as if the leader stopped each time
 	var want []byte
 	for range 3 {
 		from := len(c.records)
@@ -201,4 +203,45 @@ func TestSnapshotsCostWhatHasChanged(t *testing.T) {
 	_, after := c.size()
 	expect(c.world, fmt.Sprint("the bucket has grown little: by ", after-before), after-before < megabyte/4, true)
 	expect(c.world, "the snapshot has few parts", len(c.snapshot(metadata.UUID{2}).Parts) <= 6, true)
+}
+
+// Records are deleted just after they were written, as Kafka Streams does with its repartition topics.
+func TestRecordsAreUploadedAfterTheirDeletion(t *testing.T) {
+	for outage, saved := range map[time.Duration]bool{0: true, backup.DeletionTimeout / 2: true, 2 * backup.DeletionTimeout: false} {
+		c := newHistoryWorld(t, day)
+		c.work(2 * snapshotInterval)
+		if outage > 0 {
+			c.store.SetOutage(errors.New("down"))
+		}
+		for range 3 {
+			c.records = append(c.records, c.other.produce(0, 2, c.clock.Now())...)
+			c.run(0)
+			c.must(c.out.Log().SetLogStartOffset(c.out.HighWatermark() - 1))
+		}
+		c.run(outage)
+		c.store.SetOutage(nil)
+		c.work(5 * snapshotInterval)
+		expect(c.world, fmt.Sprint("after ", outage, ", the copy has all records"), bytes.Equal(c.copiedRecords(), c.records), saved)
+		expect(c.world, "the manifest follows the log", c.manifest().Start, c.out.Log().LogStartOffset())
+		expect(c.world, "points are taken", c.points().Safe.Mark(first).End, c.out.HighWatermark())
+		if !saved {
+			c.expectLogged("gave up the upload of deleted records")
+		}
+	}
+}
+
+func TestBackupLeavesRollsAndRetentionToTheLog(t *testing.T) {
+	w := newWorld(t)
+	w.tune = func(cfg *Config) { cfg.TimeLimit = 10 * interval }
+	w.settings.BackupOnly, w.config.LocalRetentionBytes, w.config.RetentionMs = true, -1, (100 * interval).Milliseconds()
+	b := w.broker(1).lead(0)
+	var records []byte
+	for range 10 {
+		records = append(records, b.produce(0, 1, w.clock.Now())...)
+		w.run(30 * interval)
+		w.expectRemote(records)
+	}
+	expect(w, "the segments and the start", [2]int64{int64(len(b.log().Segments())), b.log().LogStartOffset()}, [2]int64{1, 0})
+	w.run(100 * interval)
+	expect(w, "the start in the store", w.manifest().Start, 10)
 }

@@ -46,15 +46,26 @@ func (l *leader) upload() (time.Duration, error) {
 	s := l.settings.Load()
 	held := s.CopyDisabled || s.lags() && !l.lagReached(s, from)
 	l.delayed.Store(held)
-	switch share := l.unsettled(); {
+	rescue := l.firstRescue() // before the share: a later one may end after the point
+	share := l.unsettled()
+	beforeShare := share != nil && from < share.pinned.Start
+	switch {
+	case rescue != nil && (s.CopyDisabled || from >= rescue.End):
+		l.complete.Store(max(l.complete.Load(), rescue.began.UnixNano()))
+		l.endRescue()
+		return 0, nil
+	case rescue != nil && beforeShare:
+		return l.uploadRescue(rescue, from)
 	case s.CopyDisabled: // the point leaves the topic out
 		return never, nil
 	case share != nil:
 		return l.uploadShare(share, from)
-	case held:
+	case held && rescue == nil:
 		return l.sealIfDue(from) // only a sealed segment can reach the lag
 	case l.m.points.awaitsPredecessor(l.task):
 		return minBackoff, nil
+	case rescue != nil:
+		return l.uploadRescue(rescue, from)
 	case from < l.log.LogStartOffset():
 		return never, nil
 	}
@@ -167,15 +178,26 @@ func (l *leader) lagReached(s *Settings, from int64) bool {
 	return lagMs >= 0 && (age < 0 || age >= lagMs) || lagBytes >= 0 && newer >= lagBytes
 }
 
-// sealIfDue rolls the active segment if the next record to upload is in it and has reached the time limit.
+// sealIfDue rolls the active segment if the next record to upload is in it and has reached the time limit. A backup leaves the
+// segment as it is, or retention would delete its first records earlier.
 func (l *leader) sealIfDue(from int64) (time.Duration, error) {
 	limit := l.m.cfg.TimeLimit
 	pending, oldest := engine.UploadsOf(l.log).Pending(from)
 	if limit <= 0 || pending == 0 || l.activeBase() > from {
 		return never, nil
 	}
+	backupOnly := l.settings.Load().BackupOnly
+	if complete := time.Unix(0, l.complete.Load()); backupOnly && complete.After(oldest) {
+		oldest = complete
+	}
 	if left := limit - l.now().Sub(oldest); left > 0 {
 		return left, nil
+	}
+	if backupOnly {
+		if l.log.LastStableOffset() > from {
+			l.rescueBelow(from + 1)
+		}
+		return time.Second, nil
 	}
 	return time.Second, l.log.Seal() // the segment can be uploaded when it is durable
 }

@@ -42,10 +42,13 @@ func TestSecondApplyChangesNothing(t *testing.T) {
 		{"remote.storage.enable", "TRUE", "false"},
 		{"remote.log.delete.on.disable", "true", "false"},
 	}
-	for _, tiersAll := range []string{"false", "true"} {
+	for _, tiersAll := range []string{"", "false", "true"} {
 		t.Run("log.remote.storage.enable="+tiersAll, func(t *testing.T) {
-			u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("log.remote.storage.enable", tiersAll),
-				configs.FlagSetting("remote.log.storage.url", "file://"+t.TempDir()))}}
+			settings := []configs.Setting{configs.FlagSetting("remote.log.storage.url", "file://"+t.TempDir())}
+			if tiersAll != "" {
+				settings = append(settings, configs.FlagSetting("log.remote.storage.enable", tiersAll))
+			}
+			u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, settings...)}}
 			r, applied := rand.New(rand.NewPCG(1, 2)), 0
 			pick := func(of ...string) string { return of[r.IntN(len(of))] }
 			for range 120 {

@@ -100,7 +100,8 @@ func TestRestoreWithoutTheManifest(t *testing.T) {
 
 func TestUnprotectedTopics(t *testing.T) {
 	t.Parallel()
-	node, u := withOrders(t)
+	u := newBucketUser(t)
+	node := u.startOne("--log.remote.storage.enable", "false")
 	u.run(exitOK, words("topic create forgotten")...)
 	u.run(exitOK, words("topic create scratch --config remote.storage.enable=false")...)
 	u.run(exitOK, words("topic create prices --config cleanup.policy=compact")...)
@@ -110,6 +111,13 @@ func TestUnprotectedTopics(t *testing.T) {
 		_, stdout, _ := u.execute("doctor", "--log.dirs", node.dir)
 		return strings.Contains(stdout, "all but 2: forgotten, scratch")
 	})
+
+	node.kill()
+	u.ageHeartbeat()
+	node.args = node.args[:len(node.args)-2]
+	startAll(node)
+	u.run(exitOK, words("topic create later")...)
+	u.awaitHealth("forgotten, scratch") // the default leaves older topics as they are
 
 	node.kill()
 	u.ageHeartbeat()

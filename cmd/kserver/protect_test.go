@@ -52,7 +52,7 @@ func TestProtectionSaysWhatAPatternMatches(t *testing.T) {
 func TestProtectedTopicKeepsItsBackup(t *testing.T) {
 	t.Parallel()
 	u := newBucketUser(t)
-	u.startOne()
+	u.startOne("--override", "log.remote.storage.enable=false")
 	for _, line := range []string{
 		"config set broker default log.retention.ms=-1", "topic create tiered -c remote.storage.enable=true -c cleanup.policy=delete",
 		"topic create free -c remote.storage.enable=true -c cleanup.policy=delete", "topic create table -c cleanup.policy=compact",
@@ -78,6 +78,14 @@ func TestProtectedTopicKeepsItsBackup(t *testing.T) {
 	tiersAll.run(exitOK, words("topic create table -c cleanup.policy=compact")...)
 	tiersAll.run(exitOK, words("topic protect table")...)
 	tiersAll.contains(exitFailed, "config set topic table remote.log.copy.disable=true cleanup.policy=delete retention.ms=-1", "lose its backup")
+
+	byDefault := newBucketUser(t)
+	byDefault.startOne()
+	byDefault.run(exitOK, words("topic create table -c cleanup.policy=compact")...)
+	byDefault.run(exitOK, words("topic protect table")...)
+	byDefault.run(exitOK, words("config set topic table cleanup.policy=delete retention.ms=-1")...)
+	byDefault.contains(exitFailed, "config set topic table remote.storage.enable=false", "lose its backup")
+	byDefault.contains(exitFailed, "config set topic table cleanup.policy=compact", "less retention")
 
 	withoutStore := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	withoutStore.run(exitOK, words("topic create table -c cleanup.policy=compact")...)

@@ -24,8 +24,8 @@ type restoration struct {
 	conn    cli.Connection
 	environ []string
 	// These are the flags for the fields of restore.Restorer.
-	rehearse, acceptDamage, acceptOldPoint, newest, newestOffsets bool
-	at                                                            string
+	rehearse, acceptDamage, acceptEmpty, acceptOldPoint, newest, newestOffsets bool
+	at                                                                         string
 }
 
 func newRestoreCommand(environ []string) *cobra.Command {
@@ -105,7 +105,7 @@ the topic. It needs the permissions Alter on the cluster and Create on the topic
 consumer groups, it needs Read on them and on the topic, and their consumers must be stopped.
 
 With --as, the records are copied within the bucket into a new topic that deletes and compacts nothing, without group
-offsets. The copy has the uploaded records that a tiered topic has deleted within remote.log.backup.retention.ms. It
+offsets. The copy has the records that a topic without compaction has deleted within remote.log.backup.retention.ms. It
 ends at the recovery point that --at selects. Without --at, a live topic is copied up to the newest point, or up to
 its last upload if it has deleted newer records. Once the copy has begun, its records are kept for 24 hours, and you
 can interrupt and repeat the command.`,
@@ -141,14 +141,15 @@ counts the records that the bucket has after that point; kserver restore newer p
 With --at, they return to an older point, and the later points are given up. Topics that were deleted since are back.
 ACLs, users, quotas, settings and schemas are the newest in any case.
 
-The command refuses if the old cluster still writes to the bucket. Afterwards only the new cluster can write to
-it. It is safe to interrupt and to repeat.
+The command refuses if a topic has no backup, or if the old cluster still writes to the bucket. Afterwards only the
+new cluster can write to it. It is safe to interrupt and to repeat.
 
 With --rehearse, the old cluster may keep running. Neither the command nor the new cluster writes to the
 bucket, so read-only credentials are enough. Discard that cluster afterwards.`,
 		Example: "  kserver restore cluster --config server.properties -b kafka-1:9092",
 	}
 	without := cmd.Flags().StringSlice("without", nil, "leave out these `topics`; they stay in the bucket until kserver restore forget")
+	cmd.Flags().BoolVar(&r.acceptEmpty, "accept-empty", false, "restore the topics that have no backup, without records")
 	cmd.Flags().BoolVar(&r.newest, "newest", false, "also restore the records after the recovery point; applications may skip or repeat work")
 	cmd.Flags().BoolVar(&r.newestOffsets, "newest-offsets", false, "like --newest, and with the newest group offsets too")
 	cmd.Flags().BoolVar(&r.acceptOldPoint, "accept-old-point", false, "return to the recovery point even if it is much older than the records")
@@ -226,7 +227,7 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		with := &restore.Restorer{
 			Store: bucket.WithDeadlines(store, settings.RequestTimeout), Progress: func(text string) { cmd.PrintErrln(text) },
 			Rehearse: r.rehearse, AcceptDamage: r.acceptDamage, NewestOffsets: r.newestOffsets, DryRun: dryRun,
-			Newest: r.newest, AcceptOldPoint: r.acceptOldPoint, At: at,
+			Newest: r.newest, AcceptEmpty: r.acceptEmpty, AcceptOldPoint: r.acceptOldPoint, At: at,
 		}
 		if online {
 			if with.Client, with.Timeout, err = s.Connect(); err != nil {

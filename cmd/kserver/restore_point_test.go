@@ -43,7 +43,8 @@ func TestRestoreReturnsToOnePoint(t *testing.T) {
 	u := lostAfterItsPoint(t)
 	for _, command := range []string{"restore cluster --rehearse", "restore cluster"} {
 		u.startOne()
-		u.contains(exitOK, command, "Recovery point: ", "waiting for orders-0", "2 (late 1, state 1)")
+		u.fails(exitFailed, "would be empty: late\n", words(command)...)
+		u.contains(exitOK, command+" --accept-empty", "Recovery point: ", "waiting for orders-0", "2 (late 1, state 1)")
 		u.prints("b\nc\n", words("consume orders --group app -n 2")...)
 		u.prints("1\n", words("consume state --exit-at-end")...)
 		u.prints("", words("consume late --exit-at-end")...)
@@ -80,7 +81,7 @@ func TestRestoreAsksBeforeItReturnsToAnOldPoint(t *testing.T) {
 	u.must(points.Write(t.Context(), store))
 	u.startOne()
 	u.fails(exitFailed, "1h0m0s after its last recovery point (held back by orders-0", words("restore cluster")...)
-	u.says("Restored.", words("restore cluster --accept-old-point")...)
+	u.says("Restored.", words("restore cluster --accept-old-point --accept-empty")...)
 }
 
 func TestCloneOfAStoppedClusterLeavesTheBucketAlone(t *testing.T) {
@@ -132,7 +133,7 @@ func TestSecondRestoreOfOnePoint(t *testing.T) {
 	for _, command := range []string{"restore cluster", "restore cluster", "restore cluster --newest"} {
 		node := u.startOne(words("--remote.log.manager.task.interval.ms 3600000 --remote.log.backup.interval.ms 3600000 " +
 			"--remote.log.upload.max.delay.ms -1")...)
-		u.says("Restored.", words(command)...)
+		u.says("Restored.", words(command+" --accept-empty")...)
 		u.prints("1\n", words("consume state --exit-at-end")...)
 		u.prints("b\nc\n", words("consume orders --group app -n 2")...)
 		u.lose(node)
@@ -149,7 +150,7 @@ func TestGroupsOutlastASecondLoss(t *testing.T) {
 	u.must(err)
 	for _, flag := range []string{"", "--newest", "--newest-offsets"} {
 		node := u.startOne()
-		u.run(exitOK, words("restore cluster "+flag)...)
+		u.run(exitOK, words("restore cluster --accept-empty "+flag)...)
 		u.prints("b\n", words("consume orders --group app -n 1")...)
 		u.await("the recovery point", func() bool { return u.storedOffset("app", true) == 2 || t.Failed() })
 		u.lose(node)

@@ -158,7 +158,7 @@ func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
 	fmt.Fprintf(out, "For %.0f hours, or until you lower it, retention.ms deletes nothing from restored topics.\n",
 		restore.RetentionHold.Hours())
 	if len(empty) > 0 {
-		fmt.Fprintf(out, "Not tiered or never uploaded, and so restored without records: %s.\n", firstOf(empty))
+		fmt.Fprintf(out, "Empty or without a backup, and so restored without records: %s.\n", firstOf(empty))
 	}
 	return nil
 }

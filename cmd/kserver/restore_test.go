@@ -163,7 +163,7 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 	u.start(old)
 	u.awaitOutput("created", words("topic create orders -r 3 --config remote.storage.enable=true --config retention.ms=123456789")...)
 	u.run(exitOK, words("topic create prices -r 3 --config cleanup.policy=compact")...)
-	u.run(exitOK, words("topic create local -r 3")...)
+	u.run(exitOK, words("topic create local -r 3 --config remote.storage.enable=false")...)
 	u.run(exitOK, words("acl add --user ann --topic orders read")...)
 	u.run(exitOK, words("quota set --user ann producer_byte_rate=1048576")...)
 	u.run(exitOK, "user", "add", "ann", "--password-file", u.file("secret\n"))
@@ -205,7 +205,7 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 	// A restore that is killed before its last step can be repeated.
 	backups, saved := filepath.Join(u.dir, "backup"), t.TempDir()
 	u.must(os.CopyFS(saved, os.DirFS(backups)))
-	u.contains(exitOK, "restore cluster", "restored without records: local.", "ACLs: 1. Users: 1. Quotas: 1.",
+	u.contains(exitOK, "restore cluster --accept-empty", "restored without records: local.", "ACLs: 1. Users: 1. Quotas: 1.",
 		"Groups with offsets: 2. Offsets that were moved back to the end of their partition: 1.")
 	u.fails(exitFailed, "there is nothing to restore", words("restore cluster")...)
 	nodes[0].kill()
@@ -215,7 +215,7 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 	}
 	u.ageHeartbeat()
 	startAll(nodes...)
-	u.contains(exitOK, "restore cluster", "Groups with offsets: 2.")
+	u.contains(exitOK, "restore cluster --accept-empty", "Groups with offsets: 2.")
 
 	u.run(exitOK, "produce", "orders", "--file", u.file("d\n"))
 	u.run(exitOK, "produce", "local", "--file", u.file("new\n"))

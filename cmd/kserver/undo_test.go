@@ -10,7 +10,7 @@ func TestDeletionsNameTheWayBack(t *testing.T) {
 	u := newBucketUser(t)
 	u.startOne()
 	u.storeOrders("a", "b")
-	u.run(exitOK, words("topic create plain")...)
+	u.run(exitOK, words("topic create plain -c remote.storage.enable=false")...)
 	u.run(exitOK, words("produce plain --value a")...)
 	printed := func(command string) string {
 		stdout, stderr := u.run(exitOK, words(command)...)

@@ -59,6 +59,7 @@ func TestDifferentialTiered(t *testing.T) {
 		})
 	} else {
 		settings["remote.log.storage.url"] = "file://" + t.TempDir()
+		settings["log.remote.storage.enable"] = "false" // Kafka backs up nothing by default
 	}
 	play(t, "testdata/tiered", endpoint(t, settings), nil)
 }

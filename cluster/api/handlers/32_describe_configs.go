@@ -106,7 +106,12 @@ func describeTopicConfigs(b *Broker, image *metadata.MetadataImage, name string)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicOrPartition}
 	}
-	return topicEntries(b, t), nil
+	entries := topicEntries(b, t)
+	if image.HasDefaultBackup(t) && configs.Tiered(t.Configs) { // tools must neither copy nor remove the key
+		e := &entries[slices.IndexFunc(entries, func(e configs.Entry) bool { return e.Name == metadata.TieringKey })]
+		e.Source, e.Synonyms = configs.SourceDefault, nil
+	}
+	return entries, nil
 }
 
 // topicEntries returns the settings of a topic.

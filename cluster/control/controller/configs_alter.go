@@ -88,7 +88,7 @@ func (c *Controller) planConfigs(image *metadata.MetadataImage, alterations []Co
 
 // planSettings validates the changes to one resource and returns their records. Unchanged configs get no record.
 func (c *Controller) planSettings(image *metadata.MetadataImage, a *ConfigAlteration) ([]metadata.Record, *protocol.Error) {
-	before := image.Configs(a.Resource)
+	before := image.OwnConfigs(a.Resource)
 	after := make(map[string]string, len(before)+len(a.Changes))
 	if !a.Replace {
 		for name, value := range before {
@@ -113,14 +113,21 @@ func (c *Controller) planSettings(image *metadata.MetadataImage, a *ConfigAltera
 	return append(noteChosenMinISR(image, a), records...), nil
 }
 
-// planNewSettings validates all the settings that a resource is to have, and returns the records of the difference.
+// planNewSettings validates all the settings that a resource is to have of its own, and returns the records of the difference.
 func (c *Controller) planNewSettings(image *metadata.MetadataImage, r metadata.ConfigResource, after map[string]string) (
-	records []metadata.Record, _ *protocol.Error,
+	[]metadata.Record, *protocol.Error,
 ) {
 	if err := c.cfg.Settings.Check(image, r, after); err != nil {
 		return nil, asError(err)
 	}
-	before := image.Configs(r)
+	if t, ok := image.Topic(r.Name); ok && r.Type == metadata.ResourceTopic && image.HasDefaultBackup(t) {
+		return planDefaultBackup(image, t, after)
+	}
+	return configRecords(r, image.Configs(r), after), nil
+}
+
+// configRecords returns the records that turn the settings before into after.
+func configRecords(r metadata.ConfigResource, before, after map[string]string) (records []metadata.Record) {
 	for _, name := range sortedKeys(after) {
 		value := after[name]
 		if old, ok := before[name]; !ok || old != value {
@@ -132,7 +139,7 @@ func (c *Controller) planNewSettings(image *metadata.MetadataImage, r metadata.C
 			records = append(records, &metadata.ConfigRecord{Resource: r, Name: name})
 		}
 	}
-	return records, nil
+	return records
 }
 
 // maxSettingBytes limits the length of a config value. Kafka's records have the same limit

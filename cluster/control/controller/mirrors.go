@@ -130,7 +130,7 @@ func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *me
 	case m.Link != l.ID || m.State != operations.Mirroring:
 		return nil, protocol.Errorf(protocol.TopicAlreadyExists, "This cluster has another topic of that name.")
 	}
-	after := maps.Collect(maps.All(t.Configs))
+	after := maps.Collect(maps.All(image.OwnConfigs(metadata.TopicResource(t.Name))))
 	maps.Copy(after, want.Configs)
 	settings, err := c.planNewSettings(image, metadata.TopicResource(t.Name), after)
 	if err != nil {
@@ -190,7 +190,7 @@ func (c *Controller) planNewMirror(
 		p.LeaderEpoch = m.FirstEpoch
 	}
 	notes := []metadata.Record{m.Record(t.ID), metadata.MirrorCurrentRecord(t.ID, m.SinceMs), want.Settings.Record(t.ID)}
-	return append(appendTopic(notes, t), c.noteGrowing(image, &create, t)...), nil
+	return withDefaultBackup(image, appendTopic(append(notes, c.noteGrowing(image, &create, t)...), t), t), nil
 }
 
 // nextMirrorState holds the only steps that a mirror can take.

@@ -18,7 +18,7 @@ import (
 	"kserver/security/sasl"
 )
 
-const tieringKey = "remote.storage.enable"
+const tieringKey = metadata.TieringKey
 
 // Restore brings back metadata from a backup. done is called once and must not block.
 func (c *Controller) Restore(timeout time.Duration, req operations.Restore, done func(operations.Restored, *protocol.Error)) {

@@ -88,8 +88,8 @@ func compactsByDefault(image *metadata.MetadataImage) bool {
 	return slices.ContainsFunc(image.Brokers(), (*metadata.Broker).CompactsByDefault)
 }
 
-// topicsToTier returns the records that enable tiering, as log.remote.storage.enable demands, after these changes.
-// With nil changes it looks at all topics.
+// topicsToTier returns the records that switch uploads on or off after these changes, as the default backup and
+// log.remote.storage.enable demand. With nil changes it looks at all topics.
 func (c *Controller) topicsToTier(image *metadata.MetadataImage, changes []metadata.Record) (records []metadata.Record) {
 	all := changes == nil
 	var names []string
@@ -105,8 +105,7 @@ func (c *Controller) topicsToTier(image *metadata.MetadataImage, changes []metad
 			all = true
 		}
 	}
-	tiered := map[string]string{tieringKey: "true"}
-	if !all && len(names) == 0 || !slices.ContainsFunc(image.Brokers(), (*metadata.Broker).TiersAllTopics) || CheckTiering(image, "", tiered) != nil {
+	if unchanged := !all && len(names) == 0; unchanged || !canTier(image) {
 		return nil
 	}
 	if slices.Sort(names); all {
@@ -115,16 +114,18 @@ func (c *Controller) topicsToTier(image *metadata.MetadataImage, changes []metad
 			names = append(names, t.Name)
 		}
 	}
-	compacts := compactsByDefault(image)
+	tiersAll := slices.ContainsFunc(image.Brokers(), (*metadata.Broker).TiersAllTopics)
 	for _, name := range slices.Compact(names) {
-		t, ok := image.Topic(name)
-		if !ok || t.Internal || configs.ProtectionOf(t.Configs, compacts) != configs.Unprotected {
-			continue
-		}
-		after := maps.Clone(tiered)
-		if maps.Copy(after, t.Configs); c.cfg.ValidateTopic(after) == nil { // else it stays on the list of health
-			resource := metadata.TopicResource(name)
-			records = append(records, &metadata.ConfigRecord{Resource: resource, Name: tieringKey, Value: new("true")})
+		switch t, ok := image.Topic(name); {
+		case !ok || t.Internal:
+		case image.HasDefaultBackup(t): // the brokers' cleanup policy may have changed
+			changed, _ := planDefaultBackup(image, t, image.OwnConfigs(metadata.TopicResource(name))) // if refused, it keeps all records
+			records = append(records, changed...)
+		case tiersAll && needsSegments(image, t.Configs):
+			after := map[string]string{tieringKey: "true"}
+			if maps.Copy(after, t.Configs); c.cfg.ValidateTopic(after) == nil { // else it stays on the list of health
+				records = append(records, tieringRecord(t))
+			}
 		}
 	}
 	return records
@@ -139,7 +140,7 @@ func keepTiering(image *metadata.MetadataImage, before, after map[string]string)
 
 // tierTopics proposes the records of topicsToTier, if there are any.
 func (c *Controller) tierTopics(changes []metadata.Record) {
-	c.write("enable tiered storage", c.topicsToTier(c.draft, changes)...)
+	c.write("switch the uploads of topics on or off", c.topicsToTier(c.draft, changes)...)
 }
 
 // storeReports returns the last report of each broker that has an object store. The reports are immutable.

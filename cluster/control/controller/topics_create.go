@@ -91,7 +91,8 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 		times[topics[i].Name]++
 	}
 	results := make([]TopicResult, 0, len(topics))
-	var records []metadata.Record
+	var records, notes []metadata.Record
+	var all []*metadata.Topic
 	pl, pinned, guard := c.newPlacer(image), balancer.NewPinning(image), policy.NewGuard(image)
 	for i := range topics {
 		t := &topics[i]
@@ -116,13 +117,13 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 			results = append(results, TopicResult{Name: t.Name, Err: err})
 			continue
 		}
-		results = append(results, TopicResult{Name: t.Name, Topic: created})
-		records = append(append(records, planned...), c.noteGrowing(image, t, created)...)
+		results, all = append(results, TopicResult{Name: t.Name, Topic: created}), append(all, created)
+		records, notes = append(records, planned...), append(notes, c.noteGrowing(image, t, created)...)
 		if len(t.Assignments) > 0 {
 			pinned.Add(created, 0, int32(len(created.Partitions)))
 		}
 	}
-	return results, append(records, pinned.Records()...)
+	return results, withDefaultBackup(image, slices.Concat(records, pinned.Records(), notes), all...)
 }
 
 // countPartitions returns the maximum number of partitions that a request can create.

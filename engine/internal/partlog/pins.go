@@ -13,6 +13,16 @@ type Pin interface {
 	Truncated(offset int64)
 }
 
+// BeforeDeletion has f called before the log start offset rises to an offset, so that it can pin the records. It replaces an
+// earlier f. No lock of the log is held during the calls, and the deletion may still fail.
+func (l *Log) BeforeDeletion(f func(offset int64)) { l.tier.ensure().beforeDeletion.Store(&f) }
+
+func (l *Log) announceDeletion(offset int64) {
+	if f := l.tier.get().beforeDeletion.Load(); f != nil && offset > l.logStart.Load() {
+		(*f)(min(offset, l.highWatermark.Load()))
+	}
+}
+
 type pinList []Pin
 
 // pins returns the pins of the log. viewMu must not be held.

@@ -43,6 +43,7 @@ func (r retention) apply() error {
 // deletePlanned deletes the segments of a plan, as far as they may still go.
 func (r retention) deletePlanned(plan retentionPlan) error {
 	l := r.log
+	l.announceDeletion(plan.start)
 	l.pins().detach(plan.end)
 	defer l.stay()()
 	resume, err := l.suspendJournal()
@@ -59,7 +60,7 @@ func (r retention) deletePlanned(plan retentionPlan) error {
 	}
 	deleted := 0
 	for n := 1; n > 0 && deleted < plan.deletable && err == nil; deleted += n {
-		n, err = r.deleteOldest(uploaded)
+		n, err = r.deleteOldest(uploaded, plan.start)
 	}
 	if deleted > 0 {
 		r.noteDeleted(deleted)
@@ -91,7 +92,7 @@ func (r retention) syncKept(n int, uploaded int64) error {
 // The entry of the next segment must be durable first, or a crash could leave no segment, and so must the previous deletion.
 // That sync takes a second on a busy device, so it runs without appendMu. Only the syncs after a roll, and the further ones
 // of a tiered log, hold up appends.
-func (r retention) deleteOldest(uploaded int64) (n int, _ error) {
+func (r retention) deleteOldest(uploaded, announced int64) (n int, _ error) {
 	l := r.log
 	l.appendMu.LockBriefly()
 	path, synced := l.path, slices.Clone(l.segments)
@@ -102,7 +103,11 @@ func (r retention) deleteOldest(uploaded int64) (n int, _ error) {
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	plan, err := r.plan(min(uploaded, l.tier.uploaded()), l.pins().neededFrom())
+	upTo := l.pins().neededFrom()
+	if l.cfg.Load().Tiered { // more may have expired meanwhile
+		upTo = min(upTo, max(announced, uploaded))
+	}
+	plan, err := r.plan(min(uploaded, l.tier.uploaded()), upTo)
 	if err != nil || plan.deletable == 0 {
 		return 0, err
 	}

@@ -50,6 +50,7 @@ func (l *Log) deleteBelow(offset int64) error {
 	if err := l.Load(); err != nil {
 		return err
 	}
+	l.announceDeletion(offset)
 	l.appendMu.Lock()
 	err := l.usableLocked()
 	if err == nil {
@@ -88,6 +89,7 @@ func (w Writer) FollowLogStart(offset int64) error {
 	if !l.isLoaded() || offset <= l.logStart.Load() {
 		return nil
 	}
+	l.announceDeletion(offset)
 	err := w.locked(func() error {
 		offset = min(offset, l.highWatermark.Load())
 		return l.raiseStart(offset)

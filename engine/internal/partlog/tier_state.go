@@ -27,6 +27,8 @@ type tierState struct {
 	// uploaded is the offset given to SetUploaded. Changed under viewMu.
 	uploaded atomic.Int64
 	pins     pinList // guarded by viewMu
+	// beforeDeletion is the function given to BeforeDeletion, or nil.
+	beforeDeletion atomic.Pointer[func(int64)]
 	// sourceStart is the offset given to SetSourceStart.
 	sourceStart atomic.Int64
 	// foreignEnd is the offset given to SetForeignEnd.

@@ -1,11 +1,13 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"kserver/cluster/metadata"
@@ -46,6 +48,9 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 		return nil, err
 	}
 	if err := r.checkAge(ctx, p); err != nil {
+		return nil, err
+	}
+	if err := r.checkEmpty(p); err != nil {
 		return nil, err
 	}
 	configured, err := r.checkBrokers(ctx)
@@ -271,6 +276,26 @@ func (r *Restorer) checkTarget(ctx context.Context, target *target, m *backup.Me
 		err = r.checkAuthorizer(ctx)
 	}
 	return err
+}
+
+// checkEmpty leaves it to the user to restore topics without records, unless the recovery point shows that they had none.
+func (r *Restorer) checkEmpty(p *plan) error {
+	var empty []string
+	point := cmp.Or(p.offsets.points.Safe, &backup.Point{})
+	for _, t := range p.report.Topics {
+		hasRecords := slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.End > 0 })
+		marks, existed := point.Topics[t.ID]
+		wasEmpty := marks != nil && t.Newer() == 0
+		asked := !r.At.IsZero() && (marks != nil || !existed) // for a time before its first record
+		if !hasRecords && !wasEmpty && !asked {
+			empty = append(empty, t.Name)
+		}
+	}
+	if len(empty) == 0 || r.AcceptEmpty {
+		return nil
+	}
+	return fmt.Errorf("these topics have no backup, or only records after the recovery point, and would be empty: %s\n"+
+		"restore them without records with --accept-empty, or leave them out with --without", strings.Join(empty, ", "))
 }
 
 // checkScratch refuses a rehearsal in a cluster that owns the bucket, or whose logs stem from an earlier state of it.

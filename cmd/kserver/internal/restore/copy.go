@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,15 +9,19 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
+	"kserver/internal/clock"
 	"kserver/internal/retention"
 	"kserver/protocol/operations"
 )
@@ -40,10 +45,10 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 	if taken && !live {
 		report.warnf("this is the deleted topic %s; for the live topic of that name, give its id %s", source.Name, liveID)
 	}
-	if live && r.At.IsZero() { // for pointOf. loadSource reports the errors
-		_ = (&Report{Topics: report.Topics}).eachStored(func(_ *Topic, p manifest.Partition) (*backup.Stored, error) {
-			return backup.LoadStored(ctx, r.Store, p)
-		})
+	if live && r.At.IsZero() {
+		if err := r.awaitDeletedRecords(ctx, source, report); err != nil {
+			return report, err
+		}
 	}
 	c, err := r.beginCopy(ctx, m, source, name, live)
 	if err != nil {
@@ -60,6 +65,46 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 		return report, fmt.Errorf("%w\nto continue, run the command again before %s", err, c.Until.Format(time.RFC3339))
 	}
 	return report, errors.Join(r.endCopy(ctx, c), r.awaitServed(ctx, report.Topics))
+}
+
+// awaitDeletedRecords waits while the leaders upload what a live topic has deleted. It sets t.Stored, for pointOf.
+func (r *Restorer) awaitDeletedRecords(ctx context.Context, t *Topic, report *Report) error {
+	var starts kadm.ListedOffsets
+	if configs.ProtectionOf(t.Configs, false) == configs.Protected && configs.Tiered(t.Configs) {
+		var err error
+		starts, err = ask(ctx, r, func(ctx context.Context) (kadm.ListedOffsets, error) {
+			return kadm.NewClient(r.Client).ListStartOffsets(ctx, t.Name)
+		})
+		if err = cmp.Or(err, starts.Error()); err != nil {
+			report.warnf("the copy may lack records that were deleted just now: cannot read the first offsets of the topic: %v", err)
+		}
+	}
+	for began, told := time.Now(), false; ; {
+		var uploading atomic.Bool
+		_ = (&Report{Topics: []*Topic{t}}).eachStored(func(_ *Topic, p manifest.Partition) (*backup.Stored, error) {
+			s, err := backup.LoadStored(ctx, r.Store, p)
+			start := starts[t.Name][p.Index].Offset
+			if err == nil && start > cmp.Or(s, &backup.Stored{}).End {
+				uploading.Store(true)
+			} else if s != nil {
+				s.Start = max(s.Start, start) // the manifest follows later
+			}
+			return s, err // loadSource reports it
+		})
+		switch waited := time.Since(began); {
+		case !uploading.Load():
+			return nil
+		case waited > backup.DeletionTimeout:
+			return errors.New("the leaders have not uploaded all deleted records: see kserver cluster health and repeat the command, " +
+				"or copy a recovery point with --at")
+		case waited > noticeTime && !told:
+			r.Progress("Waiting for the brokers to upload the deleted records.")
+			told = true
+		}
+		if err := clock.Wait(ctx, retryPause); err != nil {
+			return err
+		}
+	}
 }
 
 // chooseSource is chooseDeleted, but with r.At among the topics of that recovery point.

@@ -40,6 +40,8 @@ type Restorer struct {
 	Rehearse bool
 	// AcceptDamage restores topics some of whose records are missing from the bucket.
 	AcceptDamage bool
+	// AcceptEmpty restores a cluster although some of its topics have no backup.
+	AcceptEmpty bool
 	// Newest restores all records in the bucket, in place of the recovery point. NewestOffsets does so for the group offsets too.
 	Newest, NewestOffsets bool
 	// At selects the newest recovery point that was taken at or before it. The zero value selects the newest of all.

@@ -98,6 +98,7 @@ public final class NodeSettings {
         if (hadPlugins && "true".equals(settings.get("remote.log.storage.system.enable"))) {
             Path store = Path.of(System.getProperty("java.io.tmpdir"), "store" + node.shared.clusterId());
             settings.put("remote.log.storage.url", "file://" + Files.createDirectories(store));
+            settings.put("log.remote.storage.enable", "false"); // Kafka backs up nothing by default
         }
     }
 
