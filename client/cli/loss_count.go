@@ -27,7 +27,7 @@ func (cc *clusterClient) countLosses(ctx context.Context, limits retention.Limit
 		losses = append(losses, c.count(t, sizes, limits.Removes())...)
 	}
 	for i := range losses {
-		losses[i].EndsTiering = !limits.Tiered
+		losses[i].EndsTiering = !limits.Tiered || limits.CompactionLagMs != retention.Unlimited
 	}
 	return losses
 }

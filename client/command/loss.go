@@ -18,7 +18,7 @@ type Loss struct {
 	Cause string `json:"cause"`
 	// OfBackup is set, without a Topic, for a loss of what the bucket keeps to undo mistakes.
 	OfBackup bool `json:"of_backup,omitempty"`
-	// EndsTiering is set if the topic will no longer be tiered.
+	// EndsTiering is set if the topic's segments will not be uploaded, as after a change to compaction.
 	EndsTiering bool `json:"-"`
 }
 

@@ -53,9 +53,13 @@ func TestNewTopicsAreBackedUp(t *testing.T) {
 		}
 	}
 	produce(0, 50)
-	u.run(exitOK, words("topic alter table -c cleanup.policy=compact -c min.compaction.lag.ms=3600000")...)
+	u.awaitReported()
+	uncompacted := u.wayBack("topic alter table -c cleanup.policy=compact", "uncompacted")
 	u.run(exitOK, words("topic alter stream -c cleanup.policy=delete")...)
 	produce(50, 100)
+	u.says("Restored.", words(uncompacted)...)
+	u.prints(numbered(0, 50), words("consume uncompacted --exit-at-end")...)
+	u.awaitReported()
 	u.lose(node)
 
 	u.startOne()
