@@ -3,9 +3,11 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/tier"
 	"kserver/cluster/tier/bucket"
 	"kserver/engine/objstore"
 	"kserver/internal/serial"
@@ -26,9 +28,23 @@ func (n *Node) sampleBackupLag(e serial.Executor) {
 		for _, p := range stats.Partitions {
 			lag.Records = max(lag.Records, p.Lag)
 		}
-		n.backupState.Store(&metadata.StoreReport{Lag: lag, Refused: stats.Refused, Point: stats.Point})
+		n.backupState.Store(&metadata.StoreReport{
+			Lag: lag, Refused: stats.Refused, Point: stats.Point, RemoteOnly: n.remoteOnly(stats.Partitions),
+		})
 		n.env.Clock.AfterFunc(min(n.cfg.Broker.Remote.TaskInterval, maxLagInterval), func() { n.sampleBackupLag(e) })
 	})
+}
+
+// remoteOnly returns metadata.StoreReport.RemoteOnly, given partitions that are sorted by topic.
+func (n *Node) remoteOnly(partitions []tier.Status) (topics []metadata.UUID) {
+	image := n.control.Image()
+	for _, p := range partitions {
+		if t, ok := image.Topic(p.Topic); ok && p.RemoteOnly && image.HasDefaultBackup(t) && !image.RemoteOnly(t) {
+			topics = append(topics, t.ID)
+		}
+	}
+	topics = slices.Compact(topics)
+	return topics[:min(len(topics), metadata.MaxRemoteOnly)]
 }
 
 // storeReport describes this broker's use of the object store. It returns nil until that has begun, and does not block.

@@ -20,6 +20,14 @@ func DefaultBackupRemoval(topic UUID) Record { return noteDefaultBackup(topic).r
 // HasDefaultBackup reports whether a topic follows the default. Its own settings may still decline the backup.
 func (m *MetadataImage) HasDefaultBackup(t *Topic) bool { return noteDefaultBackup(t.ID).in(m) != "" }
 
+func noteRemoteOnly(topic UUID) note { return note{topic.String(), "remote.only"} }
+
+// RemoteOnlyRecord returns the record that notes a topic of StoreReport.RemoteOnly.
+func RemoteOnlyRecord(topic UUID) Record { return noteRemoteOnly(topic).set("true") }
+
+// RemoteOnly reports whether a topic has that note.
+func (m *MetadataImage) RemoteOnly(t *Topic) bool { return noteRemoteOnly(t.ID).in(m) != "" }
+
 // OwnConfigs is Configs without the setting that the controller has added for the default backup. The caller must not modify it.
 func (m *MetadataImage) OwnConfigs(r ConfigResource) map[string]string {
 	own := m.Configs(r)

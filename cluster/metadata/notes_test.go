@@ -15,7 +15,7 @@ func TestNotesAreStable(t *testing.T) {
 	var got strings.Builder
 	for _, r := range slices.Concat([]Record{
 		FormedRecord(time.UnixMilli(3)), AdoptedRecord(4), ProducerIDsRestored(5)[1], ReservedSchemaIDRecord(6), RehearsalRecord(),
-		DefaultBackupRecord(topic.ID),
+		DefaultBackupRecord(topic.ID), RemoteOnlyRecord(topic.ID),
 		StoreIDRecord("s"), StoreGenerationRecord(7), m.UploadRecord(), Recovery{Number: 1, Lost: []int32{2}}.Record(),
 		NodeStateRecord(1, NodeInMaintenance), NodeStateRecord(2, NodeDraining), HeldBackRecord(3, true),
 		DamageRecord(ReplicaID{id, 3}, &DamageNote{}), DamageRecord(ReplicaID{id, 4}, &DamageNote{Repairing: true, Epoch: 5}),
@@ -32,6 +32,7 @@ func TestNotesAreStable(t *testing.T) {
 127 cluster reserved.schema.id=6;
 127 cluster rehearsal=true;
 127 ID default.backup=true;
+127 ID remote.only=true;
 127 store id=s;
 127 store generation=7;
 127 store upload=0;

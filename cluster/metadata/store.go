@@ -178,9 +178,15 @@ type StoreReport struct {
 	// Refused counts the partitions that the broker does not upload, because their logs lack records that the store has.
 	Refused int       `json:"refused,omitempty"`
 	Lag     BackupLag `json:"lag"`
+	// RemoteOnly lists topics with the default backup that are not whole on the disks, because a partition has lost all its replicas
+	// and continues from the store. It has at most MaxRemoteOnly, and none that the metadata notes.
+	RemoteOnly []UUID `json:"remoteOnly,omitempty"`
 	// Point is nil until the broker has read the recovery points.
 	Point *operations.RecoveryPoint `json:"point,omitempty"`
 }
+
+// MaxRemoteOnly keeps a StoreReport below maxStoreReportBytes.
+const MaxRemoteOnly = 32
 
 // BackupLag holds the age of the oldest change that the bucket lacks, for each kind of backup.
 type BackupLag struct {

@@ -74,6 +74,8 @@ type Status struct {
 	// 0 while the topic's settings hold uploads back.
 	LagBytes int64
 	Lag      time.Duration
+	// RemoteOnly is true if the log has records that only the store has.
+	RemoteOnly bool
 	// Failing is true if the last step had an error.
 	Failing bool
 }
@@ -102,6 +104,7 @@ func (t *task) status() Status {
 		end = 0
 	}
 	if t.replica.Loaded() {
+		s.RemoteOnly = t.log.LocalLogStartOffset() > t.log.LogStartOffset()
 		var oldest time.Time
 		s.LagBytes, oldest = engine.UploadsOf(t.log).Pending(end)
 		if s.LagBytes > 0 && !t.delayed.Load() {

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -215,4 +217,27 @@ func TestMirrorsAreBackedUp(t *testing.T) {
 	u.says("Restored.", words("restore cluster")...)
 	u.prints("d\n", words("consume orders --exit-at-end")...)
 	u.prints("a\nb\nc\nd\n", words("consume users --exit-at-end")...)
+}
+
+func TestCompactionSparesRecordsThatOnlyTheBucketHas(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	node := u.startOne()
+	u.run(exitOK, words("topic create orders")...)
+	u.run(exitOK, words("produce orders --key k --value a")...)
+	u.awaitStored("orders", 1)
+	node.kill()
+	u.ageHeartbeat()
+	u.must(os.RemoveAll(filepath.Join(node.dir, "orders-0")))
+	u.must(os.Mkdir(filepath.Join(node.dir, "orders-0-delete"), 0o700))
+	startAll(node)
+	u.prints("a\n", words("consume orders -n 1")...)
+	u.await("the refusal", func() bool {
+		_, _, stderr := u.execute(words("topic alter orders -c cleanup.policy=compact --dry-run")...)
+		return strings.Contains(stderr, "only in the bucket")
+	})
+	u.run(exitOK, words("config set broker default log.cleanup.policy=compact")...)
+	u.awaitReported()
+	u.prints("a\n", words("consume orders --exit-at-end")...)
+	u.run(exitOK, words("topic alter orders -c remote.log.delete.on.disable=true")...)
 }

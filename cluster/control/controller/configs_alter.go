@@ -121,7 +121,7 @@ func (c *Controller) planNewSettings(image *metadata.MetadataImage, r metadata.C
 		return nil, asError(err)
 	}
 	if t, ok := image.Topic(r.Name); ok && r.Type == metadata.ResourceTopic && image.HasDefaultBackup(t) {
-		return planDefaultBackup(image, t, after)
+		return c.planDefaultBackup(image, t, after)
 	}
 	return configRecords(r, image.Configs(r), after), nil
 }

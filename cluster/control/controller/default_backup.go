@@ -46,7 +46,9 @@ func tieringRecord(t *metadata.Topic) metadata.Record {
 }
 
 // planDefaultBackup returns the records that give a topic with the default backup these valid settings of its own.
-func planDefaultBackup(image *metadata.MetadataImage, t *metadata.Topic, own map[string]string) ([]metadata.Record, *protocol.Error) {
+func (c *Controller) planDefaultBackup(image *metadata.MetadataImage, t *metadata.Topic, own map[string]string) (
+	[]metadata.Record, *protocol.Error,
+) {
 	resource, uploads := metadata.TopicResource(t.Name), configs.Tiered(t.Configs)
 	if configs.Tiered(own) { // the key is written again, so that the brokers apply local retention
 		return append(configRecords(resource, image.OwnConfigs(resource), own), metadata.DefaultBackupRemoval(t.ID)), nil
@@ -55,19 +57,28 @@ func planDefaultBackup(image *metadata.MetadataImage, t *metadata.Topic, own map
 	switch {
 	case needsSegments(image, own) && (uploads || canTier(image)):
 		stored[tieringKey] = "true"
-	case uploads && mayContinueFromBucket(image, t) && !configs.DeletesOnDisable(own):
-		return nil, protocol.Errorf(protocol.InvalidConfig, "Topic %s has had an unclean election, so some of its records may be only "+
+	case uploads && c.remoteOnly(image, t) && !configs.DeletesOnDisable(own):
+		return nil, protocol.Errorf(protocol.InvalidConfig, "Topic %s has lost replicas, so some of its records are only "+
 			"in the bucket. This change gives those up, and needs remote.log.delete.on.disable=true.", t.Name)
 	}
 	return configRecords(resource, t.Configs, stored), nil
 }
 
-// mayContinueFromBucket reports whether a partition may have lost all its replicas. Its older records are then not on the disks.
-func mayContinueFromBucket(image *metadata.MetadataImage, t *metadata.Topic) bool {
-	for i := range t.Partitions {
-		if image.UncleanSince(metadata.PartitionID{TopicID: t.ID, Index: int32(i)}, -1) {
+// remoteOnly reports whether some records of a topic with the default backup are only in the bucket.
+func (c *Controller) remoteOnly(image *metadata.MetadataImage, t *metadata.Topic) bool {
+	for _, r := range c.storeReports(image) { // a single node sends no heartbeats for noteRemoteOnly
+		if r != nil && slices.Contains(r.RemoteOnly, t.ID) {
 			return true
 		}
 	}
-	return false
+	return image.RemoteOnly(t)
+}
+
+// noteRemoteOnly keeps what a broker has reported, for the time when it is down.
+func (c *Controller) noteRemoteOnly(topics []metadata.UUID) {
+	for _, id := range topics {
+		if t, ok := c.draft.TopicByID(id); ok && !c.draft.RemoteOnly(t) {
+			c.write("note a topic that continues from the bucket", metadata.RemoteOnlyRecord(id))
+		}
+	}
 }

@@ -73,6 +73,7 @@ func (c *Controller) handleStore(b *metadata.Broker, report *metadata.StoreRepor
 	if report.Generation > max(1, c.draft.StoreGeneration()) { // in case the store loses its owner
 		c.write("note the generation of the object store", metadata.StoreGenerationRecord(report.Generation))
 	}
+	c.noteRemoteOnly(report.RemoteOnly)
 	// Uploads advance the metadata, so that a copy of the disks from before them is behind the position in the store.
 	if now := c.cfg.Clock.Now(); now.Sub(c.storeMarked) >= markInterval && c.evidence.MarkUploads(b.ID) {
 		c.storeMarked = now
@@ -119,8 +120,8 @@ func (c *Controller) topicsToTier(image *metadata.MetadataImage, changes []metad
 		switch t, ok := image.Topic(name); {
 		case !ok || t.Internal:
 		case image.HasDefaultBackup(t): // the brokers' cleanup policy may have changed
-			changed, _ := planDefaultBackup(image, t, image.OwnConfigs(metadata.TopicResource(name))) // if refused, it keeps all records
-			records = append(records, changed...)
+			changed, _ := c.planDefaultBackup(image, t, image.OwnConfigs(metadata.TopicResource(name)))
+			records = append(records, changed...) // after a refusal, the topic keeps all its records
 		case tiersAll && needsSegments(image, t.Configs):
 			after := map[string]string{tieringKey: "true"}
 			if maps.Copy(after, t.Configs); c.cfg.ValidateTopic(after) == nil { // else it stays on the list of health
