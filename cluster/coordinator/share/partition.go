@@ -73,8 +73,9 @@ func (p *Partition) load() {
 
 // resetOffset finds the offset that share.auto.offset.reset selects, and calls done on a worker.
 func (p *Partition) resetOffset(done func(int64, *protocol.Error)) {
-	begin := p.m.cfg.Settings(p.key.Group).Begin(p.m.cfg.Clock.Now())
-	if p.mayHaveLostPosition() {
+	settings := p.m.cfg.Settings(p.key.Group)
+	begin := settings.Begin(p.m.cfg.Clock.Now())
+	if p.mayHaveLostPosition(settings) {
 		begin = protocol.EarliestTimestamp
 	}
 	lookup := &replica.OffsetLookup{
@@ -87,16 +88,16 @@ func (p *Partition) resetOffset(done func(int64, *protocol.Error)) {
 			done(at.Offset, err)
 		},
 	}
-	// A cluster link copies no positions, so any record of a mirror may be waiting for the group, and so may those after the cut.
-	if p.m.cfg.Settings(p.key.Group).BeginIsDefault && p.log.StartsWithinCopy() {
-		lookup.Query.Timestamp = protocol.EarliestTimestamp
-	}
 	lookup.Wake()
 }
 
-// mayHaveLostPosition reports whether a group without a state may have records waiting, because a restore brings back no
-// positions. That ends when the log has deleted a record from after the restore.
-func (p *Partition) mayHaveLostPosition() bool {
+// mayHaveLostPosition reports whether a group without a state may have records waiting, because neither a restore nor a link
+// brings positions. That ends when the log has deleted a record from after the restore or the cut. A restore brings back the group's
+// old settings, but a link copies none: those are the operator's choice for this cluster.
+func (p *Partition) mayHaveLostPosition(s Settings) bool {
+	if s.BeginIsDefault && p.log.StartsWithinCopy() {
+		return true
+	}
 	ends := p.m.cfg.RestoredEnds(p.key.Topic)
 	var end int64 // of a partition that was added later
 	if int(p.key.Partition) < len(ends) {
