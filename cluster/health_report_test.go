@@ -43,7 +43,7 @@ func TestHealthNoticesExpiry(t *testing.T) {
 			"ssl.keystore.location", issue("broker", -time.Hour), "metrics.listeners", "http://127.0.0.1:0",
 			"listeners", "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER",
 			"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL",
-			"sasl.oauthbearer.expected.audience", "kafka",
+			"sasl.oauthbearer.expected.audience", "kafka", "sasl.oauthbearer.expected.issuer", "us",
 			"sasl.oauthbearer.jwks.endpoint.url", "file://" + certificatestest.File(t, dir, "keys",
 				`{"keys":[{"kty":"OKP","crv":"Ed25519","x":"`+strings.Repeat("Q", 43)+`"}]}`),
 			"sasl.jaas.config", `org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required ssl.keystore.type="PEM" ` +

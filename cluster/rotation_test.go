@@ -208,7 +208,7 @@ func TestBrokerWithoutKeys(t *testing.T) {
 	nodes := startNodes(t, 2, "listeners", "SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name", "PLAINTEXT",
 		"listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"sasl.enabled.mechanisms", "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url", "file://"+dir+"/%d",
-		"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "100")
+		"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "100", "sasl.oauthbearer.allow.unverified.issuer", "true")
 	b := nodes[1]
 	logIn := func() *rawConn {
 		c := dialRaw(t, b)

@@ -11,7 +11,7 @@ func TestRegistrySettings(t *testing.T) {
 	const (
 		open     = "schema.registry.listeners=http://127.0.0.1:8081 "
 		secure   = "schema.registry.listeners=https://:8081 "
-		keystore = "ssl.keystore.type=PEM ssl.keystore.location=/k.pem "
+		keystore = "ssl.keystore.type=PEM ssl.keystore.location=/k.pem ssl.truststore.location=/ca "
 		mutual   = "listeners=SSL://:9092 ssl.client.auth=required " + keystore
 		scram    = "listeners=PLAINTEXT://:9091,SASL_PLAINTEXT://:9092 sasl.enabled.mechanisms=SCRAM-SHA-512 "
 		kerberos = "listeners=SASL_PLAINTEXT://:9092 sasl.enabled.mechanisms=GSSAPI listener.name.sasl_plaintext.gssapi.sasl.jaas.config=" +

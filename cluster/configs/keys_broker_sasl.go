@@ -79,7 +79,7 @@ var saslKeys = []*Def{
 	obeyed(Boolean, "sasl.oauthbearer.allow.unverified.audience", "false", nil, ReadOnly,
 		"Whether tokens for any audience are accepted while sasl.oauthbearer.expected.audience is empty."),
 	obeyed(Boolean, "sasl.oauthbearer.allow.unverified.issuer", "false", nil, ReadOnly,
-		"Whether sasl.oauthbearer.expected.issuer may be left unset. If neither key is set, the broker starts with a warning; Kafka does not start."),
+		"Whether sasl.oauthbearer.expected.issuer may be left unset. Tokens of any issuer with the provider's keys are then accepted."),
 	obeyed(List, "sasl.oauthbearer.expected.audience", "", anyList(), ReadOnly,
 		"Accepted audiences; a token must contain one of them. If the list is empty, tokens that have an audience are rejected."),
 	obeyed(String, "sasl.oauthbearer.expected.issuer", null, nil, ReadOnly,

@@ -219,7 +219,7 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 		Backoff:    millis(s.long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms")),
 		BackoffMax: millis(s.long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")),
 	}}
-	const option = "unsecuredValidator"
+	const option, anyIssuerKey = "unsecuredValidator", "sasl.oauthbearer.allow.unverified.issuer"
 	if o.Keys.URL != "" {
 		var err error
 		if o.Keys.TLS, err = jaas.ProviderTLS(); err != nil {
@@ -243,14 +243,9 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 			p.notices = append(p.notices, s.value(keysURLKey).setting.Where+
 				": sasl.oauthbearer.expected.audience is not set: tokens with an audience (aud) are rejected")
 		}
-		// Kafka 4.4 refuses the default too, but earlier releases of Kafka and kserver start with it.
-		switch anyIssuer := s.value("sasl.oauthbearer.allow.unverified.issuer"); {
-		case o.Issuer != "" || anyIssuer.parsed.(bool):
-		case anyIssuer.setting.Layer != FromDefault:
-			p.problem(anyIssuer.setting, "requires sasl.oauthbearer.expected.issuer", "set that key to the iss claim of the tokens")
-		default:
-			p.notices = append(p.notices, s.value(keysURLKey).setting.Where+
-				": sasl.oauthbearer.expected.issuer is not set: tokens of any issuer (iss) with these keys are accepted")
+		if o.Issuer == "" && !s.value(anyIssuerKey).parsed.(bool) {
+			p.problem(s.value(keysURLKey).setting, "would admit the tokens of every issuer that signs with these keys, such as another tenant",
+				"add sasl.oauthbearer.expected.issuer=ISSUER with the iss claim of your tokens, or else "+anyIssuerKey+"=true")
 		}
 		return o
 	}

@@ -63,7 +63,8 @@ func TestHealth(t *testing.T) {
 func TestHealthWithoutKeys(t *testing.T) {
 	t.Parallel()
 	address := startBroker(t, configs.FlagSetting("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),
-		configs.FlagSetting("sasl.enabled.mechanisms", "OAUTHBEARER"), configs.FlagSetting("sasl.oauthbearer.jwks.endpoint.url", "file:///none"))
+		configs.FlagSetting("sasl.enabled.mechanisms", "OAUTHBEARER"), configs.FlagSetting("sasl.oauthbearer.jwks.endpoint.url", "file:///none"),
+		configs.FlagSetting("sasl.oauthbearer.expected.issuer", "us"))
 	listener := "PLAINTEXT://" + address[strings.Index(address, "127."):]
 	user{t, nil}.fails(exitFailed, "cannot check some logins", "health", "--listeners", listener)
 }

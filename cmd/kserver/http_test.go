@@ -317,11 +317,7 @@ func TestRegistryOwnClientCertificates(t *testing.T) {
 		"schema.registry.listeners", "https://127.0.0.1:0", "listener.name.registry.ssl.client.auth", "requested",
 		"ssl.keystore.type", "PEM", "ssl.keystore.location", certificatestest.File(t, t.TempDir(), "web.pem", pair.Key, pair.Certificate),
 	}, withPasswords...)
-	b, err := parseSettings(settings...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := openHTTP(b); err == nil || !strings.Contains(err.Error(), "any public CA") {
+	if _, err := parseSettings(settings...); err == nil || !strings.Contains(err.Error(), "public CA") {
 		t.Errorf("without a trust store: %v", err)
 	}
 	s := startSite(t, append(settings, "ssl.truststore.type", "PEM", "ssl.truststore.certificates", ca.Certificate)...)

@@ -21,12 +21,6 @@ func openRegistry(b *configs.Broker, maxConnections int) (*web.Server, error) {
 	if len(b.Registry.Listeners) == 0 {
 		return nil, nil
 	}
-	if own := b.Network.Security[configs.RegistryListener]; own.HTTPS && own.ClientAuth() != "none" {
-		if trust := own.TLS.Certificates.Trust; trust.Location == "" && trust.Certificates == "" {
-			return nil, usageError{errors.New("listener.name.registry.ssl.client.auth: without a trust store, " +
-				"a certificate of any public CA could log in: set listener.name.registry.ssl.truststore.location")}
-		}
-	}
 	server, err := web.Listen(addresses(b.Registry.Listeners), maxConnections)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errRegistryListener, err)

@@ -35,8 +35,6 @@ const (
 	dataDir    = "/var/lib/kserver"
 	configFile = "/etc/kserver/server.properties"
 	caFile     = "/etc/ssl/certs/ca-certificates.crt" // the first file in which Go looks for the system's CAs
-	// outgoingCAFile tells package security/certificates which of those must not verify clients.
-	outgoingCAFile = "/usr/share/kserver/outgoing-cas.pem"
 )
 
 // otherDataDirs are the mount points that compose files for other Kafka images use, parents first; see
@@ -201,10 +199,8 @@ func layer(at time.Time, program, settings []byte) ([]byte, error) {
 	if err := add(configFile, 0o644, 0, 0, settings); err != nil {
 		return nil, err
 	}
-	for _, name := range []string{caFile, outgoingCAFile} { // two copies, because users add their own CAs to the first
-		if err := add(name, 0o644, 0, 0, authorities()); err != nil {
-			return nil, err
-		}
+	if err := add(caFile, 0o644, 0, 0, authorities()); err != nil {
+		return nil, err
 	}
 	// Some runtimes do not provide this file, which is needed to resolve localhost.
 	if err := add("/etc/hosts", 0o644, 0, 0, []byte("127.0.0.1 localhost\n::1 localhost\n")); err != nil {

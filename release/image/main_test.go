@@ -6,18 +6,12 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"io"
-	"os"
 	"testing"
 	"time"
 )
 
 func TestLayerHasAuthorities(t *testing.T) {
 	hasAuthorities(t, "etc/ssl/certs/ca-certificates.crt")
-	hasAuthorities(t, outgoingCAFile[1:])
-	reader, err := os.ReadFile("../../security/certificates/public.go") // of another module
-	if err != nil || !bytes.Contains(reader, []byte(`"`+outgoingCAFile+`"`)) {
-		t.Errorf("the broker does not read %s: %v", outgoingCAFile, err)
-	}
 }
 
 // A new volume gets the mode of its directory in the image, and a container may run as any user and group.

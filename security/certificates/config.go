@@ -9,7 +9,7 @@ import (
 type Config struct {
 	// Keys is the key store. A server needs one; a client needs one only for mutual TLS.
 	Keys Keys
-	// Trust is the trust store that verifies the peer. If it is not set, the system's CAs are used.
+	// Trust is the trust store that verifies the peer. If it is not set, the system's CAs verify servers, and nothing verifies clients.
 	Trust Trust
 	// Revocations is the file with certificate revocation lists (ssl.crl.location), or "".
 	Revocations string
@@ -54,6 +54,9 @@ func (k *Keys) setting() string {
 	}
 	return ""
 }
+
+// Given reports whether there is a trust store.
+func (t *Trust) Given() bool { return t.setting() != "" }
 
 func (t *Trust) setting() string {
 	switch {

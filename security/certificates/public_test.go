@@ -4,25 +4,24 @@ import (
 	"crypto/x509"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"kserver/security/certificates/certificatestest"
 )
 
-// The CAs that the image adds to the system's verify servers, but not clients. Other CAs of the system verify both.
-func TestOutgoingCAs(t *testing.T) {
+// The system's CAs verify servers, but never clients.
+func TestSystemCAs(t *testing.T) {
 	const child = "CERTIFICATES_TEST_CHILD"
 	if os.Getenv(child) == "" { // a process reads the system's CAs only once
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestOutgoingCAs$")
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSystemCAs$")
 		cmd.Env = append(os.Environ(), child+"=1")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		return
 	}
-	dir, public, private := t.TempDir(), certificatestest.New(t, "public"), certificatestest.New(t, "private")
-	t.Setenv("SSL_CERT_FILE", certificatestest.File(t, dir, "system.pem", public.Certificate, private.Certificate))
+	dir, public := t.TempDir(), certificatestest.New(t, "public")
+	t.Setenv("SSL_CERT_FILE", certificatestest.File(t, dir, "system.pem", public.Certificate))
 	issuedBy := func(ca *certificatestest.Authority, more ...string) *Store {
 		pair := ca.Issue(t, "node", nil, "host")
 		return open(t, Options{Uses: Uses{Server: true}}, append(settings{
@@ -38,17 +37,9 @@ func TestOutgoingCAs(t *testing.T) {
 			t.Errorf("want accepted=%t: handshake: %v, VerifyClient: %v", want, inHandshake, afterwards)
 		}
 	}
-	outgoingCAsFile = filepath.Join(dir, "outgoing.pem")
-	expect(issuedBy(public, "client.auth", "required"), public, true) // outside the image
-
-	certificatestest.File(t, dir, "outgoing.pem", public.Certificate)
 	for _, auth := range []string{"required", "requested"} {
 		server := issuedBy(public, "client.auth", auth)
 		expect(server, public, false)
-		expect(server, private, true)
-		if server.AcceptsPublicClients() {
-			t.Error("a warning in the image")
-		}
 	}
 	connect(t, issuedBy(public, "client.auth", "requested").Server(), issuedBy(public).AnonymousClient("host"))
 	explicit := issuedBy(public, "client.auth", "required", "truststore.type", "PEM", "truststore.certificates", public.Certificate)

@@ -41,9 +41,6 @@ func (s *Store) updateState() {
 	state := &State{Expiries: append(c.expiries(s.options.Uses, s.options.Clock.Now()), lists.expiries(c.all())...)}
 	s.judgeExpiries(state)
 	warn := func(text string) { state.Warnings = append(state.Warnings, s.options.Name+" "+text) }
-	if s.AcceptsPublicClients() {
-		warn("has no trust store, so it accepts any publicly issued client certificate")
-	}
 	if s.refused != nil {
 		warn("keeps its previous files, and a restart may fail: " + s.refused.Error())
 	}

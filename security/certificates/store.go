@@ -63,10 +63,11 @@ type contents struct {
 	trusted []*x509.Certificate
 	skipped []error        // why other certificates of the trust store are not trusted
 	roots   *x509.CertPool // pool of the trusted certificates; nil for the system's CAs
-	// outgoing holds the system's CAs that do not verify clients. It is nil with a trust store.
-	outgoing map[string]bool
-	server   *tls.Config
+	server  *tls.Config
 }
+
+// clientRoots returns the CAs that verify clients. Those of the system never do: anybody can get a certificate from them.
+func (c *contents) clientRoots() *x509.CertPool { return cmp.Or(c.roots, x509.NewCertPool()) }
 
 // all returns the certificates of both stores.
 func (c *contents) all() []*x509.Certificate { return slices.Concat(c.issuers, c.trusted) }
@@ -118,8 +119,6 @@ func (s *Store) read(cfg *Config) (*contents, error) {
 		for _, t := range c.trusted {
 			c.roots.AddCert(t)
 		}
-	} else if c.outgoing, err = readOutgoingCAs(); err != nil {
-		return nil, settingErrorf(c.trustSetting(), "is not set, and the system's CAs cannot be used: %v", err)
 	}
 	c.server = s.serverConfig(c)
 	return c, nil
@@ -136,12 +135,12 @@ func (s *Store) Server() *tls.Config {
 func (s *Store) serverConfig(c *contents) *tls.Config {
 	least, newest, _ := c.cfg.versions() // already validated
 	suites, _ := c.cfg.suites()
-	config := &tls.Config{MinVersion: least, MaxVersion: newest, CipherSuites: suites, ClientCAs: c.roots, Time: s.options.Clock.Now}
+	config := &tls.Config{MinVersion: least, MaxVersion: newest, CipherSuites: suites, ClientCAs: c.clientRoots(), Time: s.options.Clock.Now}
 	if c.own != nil {
 		config.Certificates = []tls.Certificate{*c.own}
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error { // it also runs for a resumed session
-		return cmp.Or(c.checkClientRoots(state.VerifiedChains), s.checkClient(state.VerifiedChains))
+		return s.checkClient(state.VerifiedChains)
 	}
 	switch c.cfg.ClientAuth {
 	case "required":
@@ -159,8 +158,10 @@ func (s *Store) VerifyClient(chain []*x509.Certificate) error {
 		return errors.New("a client certificate is required")
 	}
 	current := s.current.Load()
-	chains, err := chain[0].Verify(current.verifyOptions(chain[1:], x509.ExtKeyUsageClientAuth, s.options.Clock.Now()))
-	return cmp.Or(err, current.checkClientRoots(chains), s.checkClient(chains))
+	options := current.verifyOptions(chain[1:], x509.ExtKeyUsageClientAuth, s.options.Clock.Now())
+	options.Roots = current.clientRoots()
+	chains, err := chain[0].Verify(options)
+	return cmp.Or(err, s.checkClient(chains))
 }
 
 // Client returns the configuration of a connection to a host, with the certificates that are current.

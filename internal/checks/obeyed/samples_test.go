@@ -88,6 +88,7 @@ var surroundings = []settings{
 		"ssl.keystore.location":          "keys", "ssl.keystore.password": "p", "ssl.truststore.location": "trust", "ssl.crl.location": "crl",
 		"sasl.enabled.mechanisms":            "OAUTHBEARER,SCRAM-SHA-256,GSSAPI",
 		"sasl.oauthbearer.jwks.endpoint.url": "file:///keys", "sasl.oauthbearer.expected.audience": "kafka",
+		"sasl.oauthbearer.expected.issuer":              "us",
 		"sasl.oauthbearer.token.endpoint.url":           "https://127.0.0.1/token",
 		"sasl.oauthbearer.client.credentials.client.id": "id", "sasl.oauthbearer.client.credentials.client.secret": "secret",
 		"sasl.jaas.config": `com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true keyTab="k" principal="kafka/h@R";`,

@@ -196,7 +196,6 @@ func (c *container) deriveBitnamiTLS(v bitnamiVariables) {
 	case foundTrust:
 		c.derive("ssl.truststore.location", trust, where)
 	case foundKeys && !c.isSetForListener("ssl.truststore.location", "ssl.truststore.certificates"):
-		// Without a trust store, a client certificate from any public CA would be accepted.
 		c.fail("listener %s uses TLS, and there is no %s; mount it, or set KAFKA_TLS_TRUSTSTORE_FILE", encrypted[0], trust)
 	}
 	password := v.certificatePassword
