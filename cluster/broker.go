@@ -108,6 +108,13 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 			return vfs.ReplaceFileDurably(cfg.fs(), dir, path, data)
 		})
 	}
+	if cfg.Broker.Roles.Broker {
+		key, err := b.sealingKey()
+		if err != nil {
+			return nil, err
+		}
+		b.live.UseKey(key)
+	}
 	b.readiness.node.Store(b.Node)
 	until := cfg.Until
 	if until == nil {

@@ -62,6 +62,9 @@ func (n *Node) healthReport() operations.Logins {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("it is at %.0f%% of the limit that stops new %s: %s", 100*l.used, l.what, l.advice))
 		}
 	}
+	if err := n.live.LostSecrets(); err != nil {
+		r.Warnings = append(r.Warnings, err.Error())
+	}
 	r.Warnings = append(r.Warnings, n.linkWarnings()...)
 	if n.env.Warnings != nil && n.composed.Load() {
 		r.Warnings = slices.Concat(r.Warnings, n.env.Warnings(), n.publisher.Warnings())

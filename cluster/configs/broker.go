@@ -66,6 +66,7 @@ type Broker struct {
 	// Live).
 	start       *Broker
 	shared, own map[string]string
+	lostSecrets []string // the keys that own lacks; see Live.unseal
 }
 
 // Audit configures the audit log of logins, denied requests and changes.

@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"crypto/ecdh"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +17,7 @@ import (
 type Live struct {
 	start   *Broker
 	current atomic.Pointer[Broker]
+	key     atomic.Pointer[ecdh.PrivateKey] // see UseKey
 }
 
 // NewLive returns a Live with the static configuration start and no dynamic settings.
@@ -33,7 +35,9 @@ func (l *Live) Current() *Broker { return l.current.Load() }
 // does not understand or cannot change at run time, and returns an error to log for each setting
 // without effect.
 func (l *Live) Update(shared, own map[string]string) (idle []error) {
+	own, lost := l.unseal(own)
 	next, idle := l.start.overlay(shared, own)
+	next.lostSecrets = lost
 	l.current.Store(next)
 	return idle
 }
@@ -61,7 +65,8 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 		return err
 	}
 	if perBroker { // possibly a broker other than this one
-		next, _ = l.start.overlay(shared, own)
+		opened, _ := l.unseal(own)
+		next, _ = l.start.overlay(shared, opened)
 		if err := next.checkDynamicRelations(); err != nil {
 			return err
 		}
@@ -258,6 +263,7 @@ func CertificateChange(key string) bool {
 
 // Preview returns the security settings that the listeners would have with the per-broker settings own.
 func (l *Live) Preview(own map[string]string) (map[string]Security, error) {
+	own, _ = l.unseal(own)
 	next, _ := l.start.overlay(l.Current().shared, own)
 	return next.listenerSecurity()
 }

@@ -45,7 +45,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		Time:         p.skew.takeTime,
 		Leaders:      p.cfg.Replicas(),
 		AssumedLease: metadata.LongestLease(max(session.Timeout, 2*session.HeartbeatInterval), session.HeartbeatInterval),
-		Declared:     declaredSettings(p.cfg.Broker),
+		Declared:     declaredSettings(p.cfg.Broker, p.cfg.Live.PublicKey()),
 		Controller:   &toController,
 		Published:    func() int64 { return p.Image().Version },
 		Fenced:       p.fenced,
@@ -178,7 +178,7 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 }
 
 // declaredSettings returns what a broker tells the controller about its settings.
-func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
+func declaredSettings(b *configs.Broker, sealingKey *[32]byte) []metadata.FeatureRange {
 	declared := append(declaredReplication(b), metadata.DeclareLeaderRacks(),
 		metadata.DeclareWriteCaching(), metadata.DeclareUnsynced(), metadata.DeclareTime(), metadata.DeclareCuts())
 	declared = slices.Concat(declared, metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
@@ -193,6 +193,9 @@ func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
 		if t, _ := configs.ResolveStored(b, "", nil); t.Log.Compact {
 			declared = append(declared, metadata.DeclareCompactsByDefault())
 		}
+	}
+	if sealingKey != nil {
+		declared = append(declared, metadata.DeclareSealingKey(sealingKey))
 	}
 	if len(b.Registry.Listeners) > 0 {
 		declared = append(declared, metadata.DeclareSchemaRegistry())

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"encoding/hex"
 	"maps"
 	"math"
 	"slices"
@@ -253,3 +254,22 @@ func (b *Broker) EarlyRelease() bool {
 }
 
 func (b *Broker) feature(name string) (FeatureRange, bool) { return FindFeature(b.Features, name) }
+
+// sealingKeyPrefix is followed by the public key of configs.Seal, in hex.
+const sealingKeyPrefix = "sealing.key="
+
+// DeclareSealingKey returns the feature range that declares the key with which the broker's secrets are to be sealed.
+func DeclareSealingKey(key *[32]byte) FeatureRange {
+	return Declare(sealingKeyPrefix+hex.EncodeToString(key[:]), 1)
+}
+
+// SealingKey returns that key, or nil.
+func (b *Broker) SealingKey() *[32]byte {
+	for _, f := range b.Features {
+		text, found := strings.CutPrefix(f.Name, declaredPrefix+sealingKeyPrefix)
+		if key, err := hex.DecodeString(text); found && err == nil && len(key) == 32 {
+			return (*[32]byte)(key)
+		}
+	}
+	return nil
+}

@@ -107,6 +107,9 @@ func (c *Controller) planSettings(image *metadata.MetadataImage, a *ConfigAltera
 		}
 	}
 	records, err := c.planNewSettings(image, a.Resource, after)
+	if err == nil {
+		err = c.sealChanges(image, records)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -51,18 +51,12 @@ func blankSecrets(image *metadata.MetadataImage) (records []metadata.Record) {
 	for _, name := range image.ConfigResources(metadata.ResourceBroker) {
 		broker := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: name}
 		for _, key := range slices.Sorted(maps.Keys(image.Configs(broker))) {
-			if isSecret(key, image.Configs(broker)[key]) {
+			if configs.IsSecret(key, image.Configs(broker)[key]) {
 				records = append(records, &metadata.ConfigRecord{Resource: broker, Name: key, Value: new("")})
 			}
 		}
 	}
 	return records
-}
-
-// isSecret reports whether a broker setting is redacted. Trusted certificates are not, so that a removed CA stays removed.
-func isSecret(key, value string) bool {
-	public := strings.HasSuffix(key, ".ssl.truststore.certificates") && value != "" && !strings.Contains(value, "PRIVATE KEY")
-	return configs.MayBeSecret(key) && !public
 }
 
 // settingGroup names the settings that work only together with key: those of one key store or trust store.
