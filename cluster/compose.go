@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/handlers"
@@ -84,10 +86,13 @@ func (n *Node) usage() (report []byte, moving bool) {
 	return n.replicas.Usage(n.cfg.Broker.Network.MaxRequestBytes / 4)
 }
 
-// loginsRemoved ends the sessions of removed users and delegation tokens.
+// removalGrace is how long a session outlasts its password. A user who changes their own must still get the responses.
+const removalGrace = 2 * time.Second
+
+// loginsRemoved ends the sessions whose password or delegation token is gone.
 func (n *Node) loginsRemoved(removed []metadata.Login, offset int64) {
 	if r := n.logins.Remove(removed, offset); n.env.CloseRemoved != nil {
-		n.env.CloseRemoved(r)
+		n.env.Clock.AfterFunc(removalGrace, func() { n.env.CloseRemoved(r) })
 	}
 }
 

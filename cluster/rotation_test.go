@@ -84,6 +84,49 @@ func TestHealthNoticesLockedOutNode(t *testing.T) {
 	}
 }
 
+// The three steps to a new CA end the connections of the old one's clients and nodes, and move no leader.
+func TestChangeOfCA(t *testing.T) {
+	t.Parallel()
+	old, next, dir := certificatestest.New(t, "Old"), certificatestest.New(t, "Next"), t.TempDir()
+	trust := certificatestest.File(t, dir, "trust", old.Certificate, next.Certificate)
+	nodes := startNodes(t, 3, append(withTLS(t, old, 3), "ssl.truststore.location", trust)...)
+	refresh := func() {
+		for _, b := range nodes {
+			b.Certificates("SSL").Refresh()
+			b.Certificates("CONTROLLER").Refresh()
+		}
+	}
+	for i, b := range nodes {
+		pair := next.Issue(t, fmt.Sprint("broker", i+1), nil, "127.0.0.1")
+		certificatestest.File(t, "", b.cfg.Broker.Network.Security["SSL"].TLS.Certificates.Keys.Location, pair.Key, pair.Certificate)
+	}
+	refresh()
+	cl := client(t, nodes[0], certified(t, next, next.Issue(t, "client", nil)), kgo.DefaultProduceTopic("t"))
+	createOnNodes(t, nodes, cl, "t", 3, 3, minInSync(3))
+	connect := func(pair certificatestest.Pair) *rawConn {
+		own, _ := tls.X509KeyPair([]byte(pair.Certificate), []byte(pair.Key))
+		c := dialRaw(t, nodes[0])
+		c.Conn = tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{own}})
+		c.wantServed()
+		return c
+	}
+	stale, current := connect(old.Issue(t, "alice", nil)), connect(next.Issue(t, "alice", nil))
+	certificatestest.File(t, dir, "trust", next.Certificate)
+	if refresh(); !stale.ended() {
+		t.Error("a client of the removed CA is served")
+	}
+	current.wantServed()
+	if err := cl.ProduceSync(testContext(t), kgo.StringRecord("x")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	awaitProblem(t, nodes[0], "")
+	for i, p := range nodes[0].topic(t, "t").Partitions {
+		if p.LeaderEpoch > 0 || len(p.ISR) < 3 {
+			t.Errorf("partition %d: %+v", i, p)
+		}
+	}
+}
+
 // Node 1 gets a certificate from a CA that node 2 does not trust yet. Only the follower connects to the other node.
 func TestHealthNoticesSkippedStepOfNewCA(t *testing.T) {
 	t.Parallel()
@@ -143,17 +186,21 @@ func TestRemovedUserIsDisconnected(t *testing.T) {
 		return c
 	}
 	token, err := kadm.NewClient(admin).CreateDelegationToken(testContext(t), kadm.CreateDelegationToken{})
-	if err := errors.Join(err, alterPassword(t, admin, "bob", "1"), alterPassword(t, admin, "eve", "1")); err != nil {
+	err = errors.Join(err, alterPassword(t, admin, "bob", "1"), alterPassword(t, admin, "eve", "1"), alterPassword(t, admin, "ann", "1"))
+	if err != nil {
 		t.Fatal(err)
 	}
+	ann := logIn(scram.Auth{User: "ann", Pass: "1"})
 	bob, eve := logIn(scram.Auth{User: "bob", Pass: "1"}), logIn(scram.Auth{User: "eve", Pass: "1"})
 	job := logIn(scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true})
 	_, err = kadm.NewClient(admin).ExpireDelegationToken(testContext(t), token.HMAC, -time.Millisecond)
 	err = errors.Join(err, alterPassword(t, admin, "bob", "2"), alterPassword(t, admin, "eve", ""), alterPassword(t, admin, "eve", "2"))
-	if err != nil || !eve.ended() || !job.ended() {
+	again := logIn(scram.Auth{User: "bob", Pass: "2"})
+	if err != nil || !bob.ended() || !eve.ended() || !job.ended() {
 		t.Errorf("a connection is still open; %v", err)
 	}
-	bob.wantServed()
+	again.wantServed()
+	ann.wantServed()
 	logIn(scram.Auth{User: "eve", Pass: "2"})
 }
 

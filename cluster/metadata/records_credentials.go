@@ -31,6 +31,9 @@ func readScramCredential(r *flexible.Reader, _ int16) Record {
 }
 
 func (r *UserScramCredentialRecord) apply(d *Delta, _ int64) error {
+	if _, replaced := d.Next.ScramCredential(r.User, r.Mechanism); replaced {
+		d.removedLogins = append(d.removedLogins, Login{Name: r.User})
+	}
 	d.Next.scram = withItem(d.credentials(), &r.ScramCredential, compareCredentials)
 	return nil
 }
@@ -60,9 +63,7 @@ func (r *RemoveUserScramCredentialRecord) apply(d *Delta, _ int64) error {
 		return fmt.Errorf("%w: user %q has no credential for the SCRAM mechanism %d", ErrInconsistent, r.User, r.Mechanism)
 	}
 	d.Next.scram = withoutItem(d.credentials(), &ScramCredential{User: r.User, Mechanism: r.Mechanism}, compareCredentials)
-	if !d.Next.HasScramUser(r.User) {
-		d.removedLogins = append(d.removedLogins, Login{Name: r.User})
-	}
+	d.removedLogins = append(d.removedLogins, Login{Name: r.User})
 	return nil
 }
 
@@ -86,6 +87,9 @@ func readDelegationToken(r *flexible.Reader, _ int16) Record {
 }
 
 func (r *DelegationTokenRecord) apply(d *Delta, _ int64) error {
+	if old, ok := d.Next.DelegationToken(r.ID); ok && r.Expires < old.Expires {
+		d.removedLogins = append(d.removedLogins, Login{Name: r.ID, Token: true})
+	}
 	d.Next.tokens = withItem(d.tokens(), &r.DelegationToken, compareTokens)
 	return nil
 }
@@ -123,7 +127,7 @@ type Login struct {
 	Token bool
 }
 
-// RemovedLogins returns the users and tokens that were removed, even if they were added again.
+// RemovedLogins returns the users that have lost a password, also to a new one, and the tokens that were removed or expire earlier.
 func (d *Delta) RemovedLogins() []Login { return d.removedLogins }
 
 // appendLogins appends the records that turn the credentials and tokens of one image into those of the other.

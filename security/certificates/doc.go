@@ -9,7 +9,7 @@
 // files. After Watch, it reloads files that change: new connections use the new certificates, and
 // established connections keep theirs. A file that cannot be read, or that fails the checks for its
 // Uses, is ignored, and the reason is logged. Revocation lists are reloaded in the same way, and
-// CheckRevoked applies them to established connections.
+// CheckRevoked applies them to established connections, together with the trust store and the certificates' lifetimes.
 //
 // The package knows nothing of listeners or Kafka requests. All methods of Store are safe for
 // concurrent use.

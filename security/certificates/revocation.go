@@ -114,15 +114,6 @@ func (r revocations) lists(issuer, serial string) bool {
 	return slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.serials[serial] })
 }
 
-// CheckRevoked returns an error that wraps ErrRevoked if the client of an open connection would be refused by the current revocation
-// lists. s and state may be nil.
-func (s *Store) CheckRevoked(state *tls.ConnectionState) error {
-	if s == nil || state == nil {
-		return nil
-	}
-	return s.revoked.Load().check(state.VerifiedChains)
-}
-
 // checkClient is revocations.check for a new client. It also notes a CA that has a list, which only the clients may know.
 func (s *Store) checkClient(chains [][]*x509.Certificate) error {
 	r := *s.revoked.Load()

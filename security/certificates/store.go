@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"reflect"
 	"slices"
 	"sync"
@@ -24,7 +25,7 @@ type Options struct {
 	Uses Uses
 	// HasData means that the node has run before, perhaps with a release that did not check Uses. Open then only warns.
 	HasData bool
-	// Revoked is called after the revocation lists were reloaded. It may call only CheckRevoked and Revocations. Optional.
+	// Revoked is called when CheckRevoked may refuse a client that it has accepted. It may call only CheckRevoked and Revocations. Optional.
 	Revoked func()
 	// Previous is the result of Store.Revocations before a restart. Optional.
 	Previous []byte
@@ -42,6 +43,7 @@ type Store struct {
 	state   atomic.Pointer[State]
 	// clientCA is the last intermediate CA with a revocation list that a client has shown.
 	clientCA atomic.Pointer[x509.Certificate]
+	recheck  atomic.Int64 // see recheckAfter
 
 	mu      sync.Mutex
 	files   []file  // state at the last load attempt, successful or not
@@ -81,6 +83,7 @@ func Open(cfg *Config, options Options) (*Store, error) {
 		options.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Store{options: options, warned: make(map[string]bool), files: cfg.statFiles()}
+	s.recheck.Store(math.MaxInt64)
 	now, err := s.read(cfg)
 	if err != nil {
 		return nil, err
@@ -237,12 +240,13 @@ func (s *Store) Refresh() {
 	defer s.updateState()
 	if s.loadRevocations(s.current.Load().cfg.Revocations) {
 		s.options.Logger.Info("revocation lists reloaded", "for", s.options.Name)
-		if s.options.Revoked != nil {
-			s.options.Revoked()
-		}
+		s.recheckAfter(0)
 	}
 	if s.wanted == nil || s.configure(s.wanted) != nil {
 		s.reload()
+	}
+	if s.takeRecheck() && s.options.Revoked != nil {
+		s.options.Revoked()
 	}
 }
 
@@ -322,6 +326,7 @@ func (s *Store) next(cfg *Config) (*contents, error) {
 // replace makes next the current contents of the store. The caller holds s.mu.
 func (s *Store) replace(next *contents) {
 	s.use(next)
+	s.recheckAfter(0)
 	s.options.Logger.Info("certificates reloaded", "for", s.options.Name, "own", next.describe())
 }
 

@@ -43,7 +43,8 @@ const clockSkew = 5 * time.Minute
 type gssapiServer struct {
 	cfg KerberosConfig
 	// next processes the client's next message.
-	next func(message []byte) ([]byte, *Identity, error)
+	next    func(message []byte) ([]byte, *Identity, error)
+	expires time.Time // when the ticket stops being accepted
 
 	principal string // the client's principal, such as alice@EXAMPLE.ORG
 	user      string // principal after the mapping rules
@@ -128,6 +129,7 @@ func (s *gssapiServer) verify(req *messages.APReq) error {
 		return refuse("%v", err)
 	}
 	t, a := &ticket.DecryptedEncPart, &req.Authenticator
+	s.expires = t.EndTime.Add(clockSkew)
 	s.principal = t.CName.PrincipalNameString() + "@" + t.CRealm
 	made := a.CTime.Add(time.Duration(a.Cusec) * time.Microsecond)
 	switch {
@@ -218,7 +220,7 @@ func (s *gssapiServer) choose(message []byte) ([]byte, *Identity, error) {
 	if wanted := string(choice[4:]); wanted != "" && wanted != s.principal && wanted != s.user {
 		return nil, nil, refuse("%s requested the different authorization id %q", s.principal, wanted)
 	}
-	return nil, &Identity{User: s.user}, nil
+	return nil, &Identity{User: s.user, Expires: s.expires}, nil
 }
 
 // Flags of a wrapped message (RFC 4121, section 4.2.2).

@@ -37,6 +37,7 @@ var closeReasons = []struct {
 	{"undecided_login", login.ErrUndecided},
 	{"removed_user", login.ErrRemoved},
 	{"revoked_certificate", certificates.ErrRevoked},
+	{"revoked_certificate", certificates.ErrLapsed},
 	{"no_login", login.ErrNotLoggedIn},
 	{"no_login", errLoginTimeout},
 	{"no_login", errTooManyLogins},

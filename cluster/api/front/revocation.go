@@ -5,7 +5,7 @@ import (
 	"kserver/netio"
 )
 
-// CloseRemoved closes the connections of removed users and delegation tokens.
+// CloseRemoved closes the connections whose password or delegation token was removed or changed.
 func (f *Front) CloseRemoved(r *login.Removal) {
 	f.handler.forEach(func(c *netio.Conn, k *conn) {
 		if r.Ends(k.client.Login) {
@@ -14,7 +14,7 @@ func (f *Front) CloseRemoved(r *login.Removal) {
 	})
 }
 
-// CloseRevoked closes the connections whose certificates are revoked.
+// CloseRevoked closes the connections whose certificates are revoked, expired or not trusted any more.
 func (f *Front) CloseRevoked() {
 	f.handler.forEach(func(c *netio.Conn, k *conn) {
 		if err := f.cfg.CheckRevoked(k.client.Listener, c.TLS()); err != nil {

@@ -8,11 +8,10 @@ import (
 	"kserver/security/sasl"
 )
 
-// ErrRemoved means that the user or the delegation token of a connection was removed.
-var ErrRemoved = errors.New("the client's user or delegation token was removed")
+// ErrRemoved means that the password or the delegation token of a connection was removed or changed.
+var ErrRemoved = errors.New("the client's password or delegation token was removed or changed")
 
-// Removal is a set of users and delegation tokens that were removed from the metadata, which ends their sessions. A changed password
-// ends none, so that applications can follow it one by one.
+// Removal is a set of users and delegation tokens whose sessions must end; see metadata.Delta.RemovedLogins.
 type Removal struct {
 	logins map[metadata.Login]bool
 	// offset is that of the first image without them. previous is that of the Removal before.
@@ -56,7 +55,7 @@ func (s *Session) track(who *sasl.Identity) error {
 	}
 	s.stored.Store(&storedLogin{metadata.Login{Name: who.ScramName, Token: who.Token}, s.since})
 	if r := s.logins.removal.Load(); r != nil && (r.Ends(s) || s.since < r.previous) {
-		return fmt.Errorf("%w: users were removed during the login", ErrUndecided)
+		return fmt.Errorf("%w: passwords were changed during the login", ErrUndecided)
 	}
 	return nil
 }
