@@ -114,29 +114,7 @@ func Changes(from, to *MetadataImage) []Record {
 	if to.ClusterID != "" && to.ClusterID != from.ClusterID { // Kafka's snapshots have none
 		out = append(out, &QuorumRecord{ClusterID: to.ClusterID})
 	}
-	out, from = removeChangedUsers(out, from, to)
 	return append(appendNodes(out, from, to), Difference(from, to)...)
-}
-
-// removeChangedUsers appends the removal of the users whose passwords differ, and returns from without them. Between the two images,
-// such a user may have been removed and added again, which must end its sessions.
-func removeChangedUsers(out []Record, from, to *MetadataImage) ([]Record, *MetadataImage) {
-	changed := make(map[string]bool)
-	for _, c := range from.scram {
-		if now, ok := to.ScramCredential(c.User, c.Mechanism); ok && !reflect.DeepEqual(now, c) {
-			changed[c.User] = true
-		}
-	}
-	rest := *from
-	rest.scram = nil
-	for _, c := range from.scram {
-		if changed[c.User] {
-			out = append(out, &RemoveUserScramCredentialRecord{User: c.User, Mechanism: c.Mechanism})
-		} else {
-			rest.scram = append(rest.scram, c)
-		}
-	}
-	return out, &rest
 }
 
 // appendNodes appends the changes to the registrations, and to the state of a migration from ZooKeeper.

@@ -196,7 +196,7 @@ func TestGSSAPI(t *testing.T) {
 		who, err := client.login(t, cfg)
 		refusal, refused := errors.AsType[*Refusal](err)
 		switch {
-		case c.want == "" && (err != nil || who.User != "alice" || !who.Expires.IsZero()):
+		case c.want == "" && (err != nil || who.User != "alice" || who.Expires.IsZero()):
 			t.Errorf("%s: %+v, %v", name, who, err)
 		case c.want != "" && (!refused || refusal.Public != "" || who != nil || !strings.Contains(refusal.Reason, c.want)):
 			t.Errorf("%s: %+v, %v, want %s", name, who, err, c.want)
