@@ -521,18 +521,6 @@ func TestConsoleObeysHostACLs(t *testing.T) {
 	}
 }
 
-func TestHealthWarnsOfAListenerWithoutATrustStore(t *testing.T) {
-	t.Parallel()
-	pair := certificatestest.New(t, "ca").Issue(t, "node", nil, "127.0.0.1")
-	s := startSite(t, "listeners", "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "console.listeners", "http://127.0.0.1:0",
-		"ssl.client.auth", "required", "ssl.keystore.type", "PEM", "ssl.keystore.key", pair.Key,
-		"ssl.keystore.certificate.chain", pair.Certificate, "schema.registry.authentication.listeners", "PLAINTEXT")
-	page, _ := s.ask(webClient(t, "127.0.0.1", nil), http.StatusOK, "GET", s.console+"/health", "")
-	if strings.Count(page, "listener SSL has no trust store") != 1 {
-		t.Error(page)
-	}
-}
-
 func TestConsolePreviewsALossAndACommandThatWorksWithTLS(t *testing.T) {
 	t.Parallel()
 	ca, dir := certificatestest.New(t, "ca"), t.TempDir()

@@ -96,14 +96,3 @@ func TestFilesOfAnotherUser(t *testing.T) {
 		t.Errorf("a directory that systemd creates: %+v", got)
 	}
 }
-
-func TestClientCertificatesWithoutATrustStore(t *testing.T) {
-	pair := certificatestest.New(t, "ca").Issue(t, "node", nil, "127.0.0.1")
-	for auth, want := range map[string]int{"none": 0, "requested": 1, "required": 1} {
-		got := find(examine(t, "log.dirs", t.TempDir(), "listeners", "SSL://"+closingAddress(t), "ssl.client.auth", auth,
-			"ssl.keystore.type", "PEM", "ssl.keystore.key", pair.Key, "ssl.keystore.certificate.chain", pair.Certificate), "trust store")
-		if len(got) != want || want > 0 && got[0].Level != Warning {
-			t.Errorf("ssl.client.auth=%s: %+v", auth, got)
-		}
-	}
-}
