@@ -26,7 +26,7 @@ func (b *Broker) openMetrics(cfg *Config) (err error) {
 	r := &b.readiness
 	checks := &metrics.Checks{NodeID: cfg.Broker.NodeID, Ready: r.conditions, InSync: r.inSyncConditions, Status: r.status}
 	checks.Revoked = b.security.Certificates(configs.MetricsListener).CheckRevoked
-	b.endpoint, err = metrics.Open(addresses, checks, cfg.Logger)
+	b.endpoint, err = metrics.Open(addresses, cfg.Broker.Metrics.Open, checks, cfg.Logger)
 	return err
 }
 
@@ -54,6 +54,9 @@ func (b *Broker) composeMetrics() {
 
 // Metrics returns the URLs of the metrics endpoint.
 func (b *Broker) Metrics() []string { return b.endpoint.URLs() }
+
+// GuardMetrics lets scrapers on other machines log in.
+func (b *Broker) GuardMetrics(g metrics.Guard) { b.endpoint.SetGuard(g) }
 
 // Stats returns the current statistics. Any goroutine may call it.
 func (b *Broker) Stats() metrics.Stats { return b.sources.Stats() }

@@ -23,14 +23,11 @@ type Cluster struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// TLSFlags are what a command on this machine needs instead of Dial, such as --tls.
 	TLSFlags []string
-	// Mechanism is the SASL mechanism with which users log in, one of Mechanisms or TokenMechanism.
+	// Mechanism is the SASL mechanism with which users log in: SCRAM, PLAIN or TokenMechanism.
 	// If it is "", there is no login, and every request has the permissions of the listener's anonymous
 	// user.
 	Mechanism string
 }
-
-// Mechanisms lists the SASL mechanisms that take a user name and password, in order of preference.
-var Mechanisms = []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"}
 
 // TokenMechanism is the SASL mechanism for Credentials with a token.
 const TokenMechanism = "OAUTHBEARER"

@@ -244,6 +244,9 @@ type Metrics struct {
 	Partitions        bool       // metrics.partitions: export per-partition series
 	ProfilesSocket    string     // profiles.socket; empty disables the profiles
 	TelemetryMaxBytes int        // telemetry.max.bytes
+	// Open is true if everyone may read the metrics. Otherwise a scraper on another machine needs Logins, and Describe on the cluster.
+	Open   bool
+	Logins Logins
 }
 
 // Value returns the effective value of a broker key as text. ok is false for null, and for a key

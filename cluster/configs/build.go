@@ -61,9 +61,9 @@ func (p *parser) build() *Broker {
 	p.buildTopics(b)
 	b.bind()
 	p.buildMetrics(&b.Metrics, &b.Network)
-	p.buildHTTP(b)
 	b.SuperUsers = p.buildSuperUsers()
 	b.Authorizer = p.buildAuthorizer(b.SuperUsers)
+	p.buildHTTP(b)
 	b.Audit = Audit{File: p.text("audit.log"), MaxBytes: p.long("audit.log.max.bytes")}
 	p.checkRelations()
 	if brokerFlush.check(b.staticFlush()) != nil {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"kserver/security/sasl"
 )
 
 // The names under which the https:// listeners of a service appear in Network.Security, and in keys
@@ -20,13 +18,14 @@ const (
 	consoleListeners  = "console.listeners"
 	registryListeners = "schema.registry.listeners"
 	metricsListeners  = "metrics.listeners"
-	registryLogins    = "schema.registry.authentication.listeners"
 )
 
-// Console holds the addresses and host names of the web console.
+// Console holds the addresses and host names of the web console, and how its users authenticate.
 type Console struct {
 	Listeners []Listener // console.listeners; empty disables the console
 	Hosts     []string   // console.hosts
+	// Via is the client listener through which the console connects, as its user. Mechanism is the SASL mechanism, or "" without a login.
+	Via, Mechanism string
 }
 
 // Registry holds the addresses of the schema registry, and how its clients authenticate.
@@ -34,11 +33,7 @@ type Registry struct {
 	Listeners []Listener // schema.registry.listeners; empty disables the registry
 	MaxBytes  int64      // schema.registry.max.bytes, whose default is lowered on a small machine
 	LoadBytes int64      // the same, never lowered, so that existing schemas still load
-	// Authentication names the entries of Network.Security whose credentials the registry accepts
-	// (schema.registry.authentication.listeners).
-	Authentication []string
-	// Anonymous is true if the registry also serves clients without credentials.
-	Anonymous bool
+	Logins    Logins
 }
 
 // HTTPS reports whether l is an https:// listener.
@@ -52,19 +47,7 @@ func (s Security) ClientAuth() string {
 	return s.TLS.Certificates.ClientAuth
 }
 
-// open reports whether the listener serves clients without credentials.
-func (s Security) open() bool { return s.SASL == nil && s.ClientAuth() != "required" }
-
-// worksOverHTTP reports whether an HTTP client can present the credentials that the listener asks for.
-func (s Security) worksOverHTTP(encrypted bool) bool {
-	if s.SASL == nil {
-		return encrypted && s.ClientAuth() != "none"
-	}
-	return (encrypted || s.ClientAuth() != "required") &&
-		slices.ContainsFunc(s.SASL.Mechanisms, func(m Mechanism) bool { return m.Name != sasl.GSSAPI })
-}
-
-// buildHTTP reads the keys of the console and of the registry.
+// buildHTTP reads the keys of the console and of the registry, and decides who may use them and the metrics.
 func (p *parser) buildHTTP(b *Broker) {
 	taken := slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners)
 	b.Console.Listeners = p.httpListeners(consoleListeners, "http://127.0.0.1:9080", taken)
@@ -76,50 +59,17 @@ func (p *parser) buildHTTP(b *Broker) {
 	}
 	listeners := p.httpListeners(registryListeners, "http://127.0.0.1:8081", append(taken, b.Console.Listeners...))
 	switch {
-	case len(listeners) == 0:
-		if len(p.list(registryLogins)) > 0 {
-			p.notices = append(p.notices, registryLogins+" has no effect: "+registryListeners+" is not set")
-		}
-	case !b.Roles.Broker: // not an error, so that all nodes can share one configuration
-		p.notices = append(p.notices, registryListeners+" has no effect on a dedicated controller: the brokers serve the registry")
-	default:
+	case b.Roles.Broker:
 		b.Registry.Listeners = listeners
-		if len(p.problems) == 0 {
-			p.buildRegistryLogins(&b.Registry, &b.Network)
-		}
+	case len(b.Console.Listeners) > 0:
+		p.fail(consoleListeners, "a dedicated controller has no console", "set this key on a broker")
+	case len(listeners) > 0: // not an error, so that all nodes can share one configuration
+		p.notices = append(p.notices, registryListeners+" has no effect on a dedicated controller: the brokers serve the registry")
 	}
-}
-
-// buildRegistryLogins decides who may use the registry. By default it is open only if every client
-// listener is: an open listener beside a protected one is usually meant for a private network.
-func (p *parser) buildRegistryLogins(r *Registry, n *Network) {
-	open := func(name string) bool { return n.Security[name].open() }
-	if r.Authentication = upper(p.list(registryLogins)); len(r.Authentication) > 0 {
-		r.Anonymous = slices.ContainsFunc(r.Authentication, open)
-	} else {
-		r.Authentication = names(n.Listeners)
-		r.Anonymous = !slices.ContainsFunc(r.Authentication, func(name string) bool { return !open(name) })
-	}
-	for _, name := range r.Authentication {
-		if !slices.Contains(names(n.Listeners), name) {
-			p.fail(registryLogins, fmt.Sprintf("%s is not one of the broker's listeners", name), "choose from "+strings.Join(names(n.Listeners), ", "))
-			return
-		}
-	}
-	encrypted := slices.ContainsFunc(r.Listeners, Listener.HTTPS)
-	if encrypted && n.Security[RegistryListener].ClientAuth() != "none" {
-		r.Authentication = append(r.Authentication, RegistryListener)
-	}
-	if r.Anonymous || p.withoutSecrets {
-		return
-	}
-	if !slices.ContainsFunc(r.Authentication, func(name string) bool { return n.Security[name].worksOverHTTP(encrypted) }) {
-		p.fail(registryListeners, "no client could authenticate: the broker's listeners need Kerberos or a client certificate",
-			"use https:// with client certificates, or enable PLAIN, SCRAM or OAUTHBEARER on a listener")
-	}
-	if i := slices.IndexFunc(r.Listeners, func(l Listener) bool { return !l.HTTPS() && !l.local() }); i >= 0 {
-		p.notices = append(p.notices, fmt.Sprintf("%s: clients send their passwords and tokens to %s unencrypted: use https://",
-			registryListeners, r.Listeners[i].Addr()))
+	if len(p.problems) == 0 && !p.withoutSecrets {
+		p.buildConsoleLogins(b)
+		p.buildRegistryLogins(b)
+		p.buildMetricsLogins(b)
 	}
 }
 
@@ -173,7 +123,7 @@ func (p *parser) buildHTTPS(b *Broker, protocols map[string]Protocol) {
 			base, ok := strings.CutPrefix(own, prefix)
 			switch forClients := strings.HasPrefix(base, "ssl.truststore.") || base == mappingRules || base == "ssl.crl.location"; {
 			case !ok:
-			case !strings.HasPrefix(base, "ssl."), base == mappingRules && name != RegistryListener:
+			case !strings.HasPrefix(base, "ssl."), base == mappingRules && name == ConsoleListener:
 				p.notices = append(p.notices, own+" has no effect: it does not apply to "+key)
 			case forClients && t.Certificates.ClientAuth == "none":
 				p.notices = append(p.notices, own+" has no effect: "+prefix+clientAuth+" is not required or requested")

@@ -33,7 +33,7 @@ func TestRegistrySettings(t *testing.T) {
 		{secure + keystore + "listener.name.registry.ssl.truststore.location=/t", "truststore.location has no effect"},
 		{secure + keystore + "listeners=REGISTRY://:1 listener.security.protocol.map=REGISTRY:SSL,CONTROLLER:SSL", "rename that listener"},
 		{"schema.registry.authentication.listeners=PLAINTEXT", "has no effect: schema.registry.listeners is not set"},
-		{"schema.registry.authentication.listeners=", "false} []"},
+		{"schema.registry.authentication.listeners=", "false}} []"},
 		{secure + controller, "no effect on a dedicated controller"},
 		{open + "console.listeners=http://:8081", "uses the same port"},
 		{"schema.registry.listeners=ftp://:21", "does not begin with http:// or https://"},

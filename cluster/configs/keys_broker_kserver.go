@@ -81,14 +81,21 @@ var kserverKeys = []*Def{
 	own(List, "metrics.listeners", "", emptyable(),
 		"Addresses that serve Prometheus metrics at /metrics, as http://host:port or https://host:port, separated by commas. "+
 			"They also serve the health checks /livez (the broker is running) and /readyz (it serves clients). Empty disables them. "+
-			"Anyone who can connect may read them, unless listener.name.metrics.ssl.client.auth requires a certificate."),
+			"If a client listener needs a login, so does a scraper on another machine. With ACLs, it needs Describe on the cluster."),
+	own(Boolean, AnonymousMetrics, "false", nil,
+		"Whether everyone who can connect to metrics.listeners may read the metrics, even if clients need a login or ACLs. "+
+			"The metrics have the names of users, topics and groups."),
 	own(Boolean, "metrics.partitions", "false", nil,
 		"Whether to also export per-partition metrics: offsets, size, and the lag of each group. Many partitions mean many time series; at most 10,000 partitions are exported."),
 	own(String, "profiles.socket", "", notNull{},
 		"Absolute path of a Unix socket that serves Go's CPU, heap and goroutine profiles, which kserver diagnose then collects. "+
 			"Only the node's own user and root can connect. Empty disables it."),
 	own(List, "console.listeners", "", emptyable(),
-		"Addresses of the console, a web UI for viewing and managing the cluster, as http://host:port or https://host:port separated by commas. Empty disables it. HTTPS uses the ssl.* settings, which listener.name.console.ssl.* overrides. Users must log in if the client listeners require SASL; otherwise anyone who reaches the console has the permissions of an anonymous client. Use 127.0.0.1 or a trusted network."),
+		"Addresses of the console, a web UI for viewing and managing the cluster, as http://host:port or https://host:port separated by commas. Empty disables it. HTTPS uses the ssl.* settings, which listener.name.console.ssl.* overrides. Users must log in if any client listener needs a login."),
+	own(List, consoleLogins, "", emptyable(),
+		"Names of the client listeners through which the console may connect. If none of them takes passwords and one needs no "+
+			"authentication, everyone who can reach the console has the permissions of User:ANONYMOUS. Empty means all client listeners, "+
+			"and anonymous users only if no listener needs authentication."),
 	own(List, "console.hosts", "", emptyable(),
 		"Additional host names that browsers may use to reach the console or the schema registry, separated by commas, such as the name of a reverse proxy. IP addresses, localhost, this machine's names and the hosts in advertised.listeners are always allowed."),
 	own(List, "schema.registry.listeners", "", emptyable(),

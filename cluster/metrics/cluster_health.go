@@ -13,7 +13,7 @@ import (
 )
 
 // ClusterPath succeeds while the cluster is healthy, and SafeToStopPath while this node may be stopped.
-// The endpoint has no authentication, so the responses name no topics.
+// Everyone gets the result. The reasons may name users and settings, so they are for those who may read the metrics.
 const (
 	ClusterPath    = "/healthz/cluster"
 	SafeToStopPath = "/healthz/safe-to-stop"
@@ -28,6 +28,13 @@ const (
 
 // verdict is the result of a check. It has passed if there are no failures.
 type verdict struct{ failures, remarks []string }
+
+func (v verdict) withoutReasons() verdict {
+	if len(v.failures) == 0 {
+		return verdict{}
+	}
+	return verdict{failures: []string{"the reasons need the same login as " + Path + "; kserver cluster health shows them too"}}
+}
 
 func clusterVerdict(s *operations.Status) verdict {
 	return verdict{s.Health.Problems, prefixed("not checked: ", s.Health.Unchecked)}
@@ -69,6 +76,11 @@ func (e *Endpoint) check(checks *Checks, judge func(*operations.Status) verdict)
 			return
 		}
 		v := judge(s)
+		if len(v.failures)+len(v.remarks) > 0 {
+			if _, refusal := e.admit(r); refusal != nil {
+				v = v.withoutReasons()
+			}
+		}
 		if len(v.failures) > 0 {
 			http.Error(w, strings.Join(append(prefixed("[-]", v.failures), v.remarks...), "\n"), http.StatusServiceUnavailable)
 			return

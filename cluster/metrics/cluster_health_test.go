@@ -15,3 +15,10 @@ func TestStopVerdictNamesWhatWasNotChecked(t *testing.T) {
 		t.Errorf("%+v", v)
 	}
 }
+
+func TestVerdictWithoutReasonsStillFails(t *testing.T) {
+	v := verdict{failures: []string{"secret"}, remarks: []string{"secret"}}.withoutReasons()
+	if len(v.failures) == 0 || slices.Contains(slices.Concat(v.failures, v.remarks), "secret") {
+		t.Errorf("%+v", v)
+	}
+}

@@ -7,7 +7,7 @@
 //	                     prometheus.Registry --+--> Endpoint: net/http, GET /metrics
 //
 // The same endpoint serves the liveness and readiness checks (/livez, /readyz), from the beginning
-// of startup until the broker has stopped.
+// of startup until the broker has stopped. They need no login; the metrics may (guard.go).
 //
 // This package records nothing and does no periodic work. A scrape reads atomic counters. Where a
 // component has no counter, the scrape holds its lock just long enough to copy a list. A scrape

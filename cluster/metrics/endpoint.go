@@ -44,6 +44,8 @@ type Endpoint struct {
 	urls      []string
 	server    http.Server
 	metrics   atomic.Pointer[http.Handler] // nil before Serve
+	open      bool                         // everyone may read the metrics
+	guard     atomic.Pointer[Guard]        // nil before SetGuard
 	checking  atomic.Int32                 // checks of the cluster in progress
 	logger    *slog.Logger
 	serving   sync.WaitGroup
@@ -55,16 +57,16 @@ var ErrListener = errors.New("metrics.listeners")
 // Address is where an Endpoint listens.
 type Address struct {
 	HostPort string
-	TLS      *tls.Config // nil for plain HTTP
+	TLS      *tls.Config // nil for plain HTTP; it must have GetConfigForClient
 }
 
 // Open binds the addresses and starts serving the health checks. It returns nil if
-// there are no addresses.
-func Open(addresses []Address, checks *Checks, logger *slog.Logger) (*Endpoint, error) {
+// there are no addresses. Unless open is true, the metrics need a Guard.
+func Open(addresses []Address, open bool, checks *Checks, logger *slog.Logger) (*Endpoint, error) {
 	if len(addresses) == 0 {
 		return nil, nil
 	}
-	e := &Endpoint{logger: logger}
+	e := &Endpoint{open: open, logger: logger}
 	for _, address := range addresses {
 		l, err := net.Listen("tcp", address.HostPort)
 		if err != nil {
@@ -73,7 +75,7 @@ func Open(addresses []Address, checks *Checks, logger *slog.Logger) (*Endpoint, 
 		l = &boundedListener{Listener: l, free: make(chan struct{}, maxConnections), closed: make(chan struct{})}
 		scheme := "http://"
 		if address.TLS != nil {
-			l, scheme = tls.NewListener(l, address.TLS), "https://"
+			l, scheme = tls.NewListener(l, e.guardedTLS(address.TLS)), "https://"
 		}
 		e.listeners, e.urls = append(e.listeners, l), append(e.urls, scheme+l.Addr().String()+Path)
 	}
@@ -95,11 +97,14 @@ func Open(addresses []Address, checks *Checks, logger *slog.Logger) (*Endpoint, 
 func (e *Endpoint) handler(checks *Checks) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+Path, func(w http.ResponseWriter, r *http.Request) {
-		if metrics := e.metrics.Load(); metrics != nil {
+		metrics := e.metrics.Load()
+		if metrics == nil {
+			refuse(w, http.StatusServiceUnavailable, errStarting)
+		} else if status, refusal := e.admit(r); refusal != nil {
+			refuse(w, status, refusal)
+		} else {
 			(*metrics).ServeHTTP(w, r)
-			return
 		}
-		http.Error(w, "the broker is starting; "+ReadyPath+" shows what it is waiting for", http.StatusServiceUnavailable)
 	})
 	mux.HandleFunc("GET "+LivePath, live)
 	mux.HandleFunc("GET "+ReadyPath, ready(checks.Ready))

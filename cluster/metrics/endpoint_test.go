@@ -27,7 +27,7 @@ func open(t *testing.T, addresses ...string) *Endpoint {
 	for _, a := range addresses {
 		list = append(list, Address{HostPort: a})
 	}
-	e, err := Open(list, noChecks, slog.New(slog.DiscardHandler))
+	e, err := Open(list, true, noChecks, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestAddressInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	_, err = Open([]Address{{HostPort: "127.0.0.1:0"}, {HostPort: l.Addr().String()}}, noChecks, slog.New(slog.DiscardHandler))
+	_, err = Open([]Address{{HostPort: "127.0.0.1:0"}, {HostPort: l.Addr().String()}}, true, noChecks, slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "metrics.listeners") {
 		t.Errorf("%v", err)
 	}

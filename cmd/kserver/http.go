@@ -27,7 +27,7 @@ type httpServices struct {
 func openHTTP(b *configs.Broker) (s *httpServices, err error) {
 	s = &httpServices{}
 	descriptors := cluster.DivideDescriptors(b, machine.OpenFiles())
-	if s.console, err = openConsole(b, descriptors.Console); err != nil {
+	if s.console, err = console.Open(addresses(b.Console.Listeners), descriptors.Console); err != nil {
 		return nil, err
 	}
 	if s.registry, err = openRegistry(b, descriptors.Registry); err != nil {
@@ -36,12 +36,13 @@ func openHTTP(b *configs.Broker) (s *httpServices, err error) {
 	return s, nil
 }
 
-// serve starts serving. The node must have started.
+// serve starts serving, and lets scrapers log in to the metrics. The node must have started.
 func (s *httpServices) serve(b *configs.Broker, n node, logger *slog.Logger) {
 	broker, ok := n.(*cluster.Broker)
 	if !ok { // tests use fake nodes
 		return
 	}
+	broker.GuardMetrics(newGate(b, broker, configs.MetricsListener, b.Metrics.Logins, logger))
 	if s.console != nil {
 		serveConsole(s.console, b, broker, logger)
 	}
@@ -71,11 +72,11 @@ func (n withHTTP) Stop(ctx context.Context) error {
 	return errors.Join(n.services.close(), n.node.Stop(ctx))
 }
 
-// newGate returns the gate of the service with this name, which accepts the credentials of listeners.
-func newGate(b *configs.Broker, broker *cluster.Broker, name string, listeners []string, anonymous bool, logger *slog.Logger) *gate.Gate {
+// newGate returns the gate of the service with this name.
+func newGate(b *configs.Broker, broker *cluster.Broker, name string, logins configs.Logins, logger *slog.Logger) *gate.Gate {
 	security := broker.Requests().Security
 	return gate.New(gate.Config{
-		Name: name, Listeners: listeners, Anonymous: anonymous, Broker: b,
+		Name: name, Listeners: logins.Listeners, Anonymous: logins.Anonymous, Broker: b,
 		Logins: security.Logins, Certificates: broker.Certificates, ACLs: security.ACLs, Audit: security.Audit, Logger: logger,
 	})
 }

@@ -29,13 +29,13 @@ func openRegistry(b *configs.Broker, maxConnections int) (*web.Server, error) {
 }
 
 func serveRegistry(server *web.Server, b *configs.Broker, broker *cluster.Broker, logger *slog.Logger) {
-	access := newGate(b, broker, configs.RegistryListener, b.Registry.Authentication, b.Registry.Anonymous, logger)
+	access := newGate(b, broker, configs.RegistryListener, b.Registry.Logins, logger)
 	server.Serve(web.Config{
 		Hosts: ownNames(b), HostsKey: "console.hosts", Refuse: refuseAsJSON, TLS: access.TLS(), Logger: logger,
 		Revoked: broker.Certificates(configs.RegistryListener).CheckRevoked,
 		// Clients come through service names and load balancers that the broker cannot know. DNS
 		// rebinding needs a browser, and gains nothing against a login or a certificate.
-		CheckHost: func(r *http.Request) bool { return b.Registry.Anonymous && r.TLS == nil && web.FromBrowser(r) },
+		CheckHost: func(r *http.Request) bool { return b.Registry.Logins.Anonymous && r.TLS == nil && web.FromBrowser(r) },
 	}, registry.New(registry.Config{
 		Store: broker.Schemas(), Access: access, Logger: logger, ClusterID: broker.Logs().ClusterID, Version: versionLine(),
 	}))

@@ -12,7 +12,7 @@
 //	policy.go    topics outside the topic policy
 //	store.go     the object store of tiered storage
 //	backup.go    what the store protects, and how old the backup is
-//	network.go   listeners, advertised addresses
+//	network.go   listeners, advertised addresses, and who may scrape
 //	nodes.go     certificates, logins and ACLs between nodes; the controllers
 //	slowness.go  throttled clients, slow brokers, a lack of CPU and uneven load
 //	differences.go  settings and clocks on which the nodes disagree

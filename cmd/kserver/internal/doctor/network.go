@@ -28,7 +28,25 @@ func network(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	for _, l := range b.Network.Advertised {
 		findings = append(findings, advertised(ctx, l, running))
 	}
+	if b.Metrics.Guarded() {
+		findings = append(findings, scrapes(ctx, b))
+	}
 	return findings
+}
+
+// scrapes reports that these settings refuse a scraper without a login, unless the running node already does.
+func scrapes(ctx context.Context, b *configs.Broker) Finding {
+	const check = "scrapes"
+	if !b.Metrics.Logins.Possible(&b.Network, b.Metrics.Listeners) {
+		return Finding{Problem, check, "those from other machines are refused, because none could log in", configs.MetricsLoginAdvice}
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	if probe.RefusesAnonymous(ctx, b) {
+		return ok(check, "those from other machines need a login, and get status 401 or 403 without one")
+	}
+	return Finding{Warning, check, "with these settings, those from other machines are refused without a login",
+		"give the scraper a user with Describe on the cluster, or add " + configs.AnonymousMetrics + "=true"}
 }
 
 // runs reports whether the local broker responds.

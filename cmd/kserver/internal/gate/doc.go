@@ -1,5 +1,5 @@
-// Package gate gives the console and the schema registry the users, ACLs and audit log of the broker
-// that they run in. It implements web.Access.
+// Package gate gives the console, the schema registry and the metrics the users, ACLs and audit log of the node
+// that they run in. It implements web.Access and metrics.Guard.
 //
 //	request -> remembered login? -> throttle -> the checks of each listener -> web.Caller
 //

@@ -70,11 +70,22 @@ func Live(ctx context.Context, b *configs.Broker) error {
 // Get fetches a path from metrics.listeners and returns the body, truncated to the given number of
 // bytes.
 func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byte, error) {
+	return getFrom(ctx, new(net.Dialer), b, path, most)
+}
+
+// RefusesAnonymous reports whether the running node refuses a scrape that comes from another machine without a login.
+func RefusesAnonymous(ctx context.Context, b *configs.Broker) bool {
+	remote := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}} // the node exempts only 127.0.0.1
+	_, err := getFrom(ctx, remote, b, metrics.Path, maxResponse)
+	return err != nil && strings.Contains(err.Error(), configs.AnonymousMetrics)
+}
+
+func getFrom(ctx context.Context, dialer *net.Dialer, b *configs.Broker, path string, most int64) ([]byte, error) {
 	l, ok := own(b.Metrics.Listeners)
 	if !ok {
 		return nil, SettingsError("metrics.listeners is not set, or names no port")
 	}
-	transport := &http.Transport{DisableKeepAlives: true}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext}
 	if l.HTTPS() {
 		transport.TLSClientConfig = ownTLS(b.Network.Security[configs.MetricsListener])
 	}
