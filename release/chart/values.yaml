@@ -109,7 +109,10 @@ podDisruptionBudget:
   enabled: true
 
 monitoring:
-  # The first two need the Prometheus Operator. Set the labels that your Prometheus or Grafana selects.
+  # With auth.secretName, the metrics need a login. This is a Secret with the key "password". Each install and upgrade gives that
+  # password to the user prometheus, who may describe the cluster. With TLS, that user scrapes https:// on port 9405.
+  secretName: ""
+  # The next two need the Prometheus Operator. Set the labels that your Prometheus or Grafana selects.
   serviceMonitor:
     enabled: false
     interval: 30s

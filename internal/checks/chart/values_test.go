@@ -91,6 +91,10 @@ func TestBadValues(t *testing.T) {
 		"auth: {secretName: a, superUsers: ['User:a;User:b']}":           "/auth/superUsers/0",
 		"tls: {externalSecretName: a}":                                   "needs tls.secretName",
 
+		"monitoring: {secretName: a}":                                                "needs auth.secretName",
+		"{auth: {secretName: a}, monitoring: {serviceMonitor: {enabled: true}}}":     "set monitoring.secretName",
+		"{auth: {secretName: a, username: prometheus}, monitoring: {secretName: a}}": "user of the scraper",
+
 		"external: {type: NodePort}":                                      "open the cluster to anyone",
 		"external: {host: a}":                                             "need external.type",
 		"external: {" + open + "NodePort, host: 'a,b'}":                   "/external/host",

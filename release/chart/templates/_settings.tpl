@@ -25,6 +25,21 @@
 
 {{- define "kserver.user" }}{{ .Values.auth.username | default "admin" }}{{ end }}
 
+{{- define "kserver.scraper" }}prometheus{{ end }}
+
+{{/* Not empty if the scraper has a port with TLS for its password. The probes keep theirs, so that an update does not disturb them. */}}
+{{- define "kserver.scrapesTLS" }}{{ if and .Values.monitoring.secretName .Values.tls.secretName }}true{{ end }}{{ end }}
+
+{{/* Not empty if a boolean setting is true on all nodes. Takes root and key. */}}
+{{- define "kserver.enabledEverywhere" -}}
+{{- $enabled := true }}
+{{- range $role := include "kserver.roles" .root | splitList "," }}
+  {{- $settings := include "kserver.userSettings" (dict "root" $.root "role" $role) | fromYaml }}
+  {{- $enabled = and $enabled (get $settings $.key | lower | eq "true") }}
+{{- end }}
+{{- if $enabled }}true{{ end }}
+{{- end }}
+
 {{/* Takes the name of a user. */}}
 {{- define "kserver.jaas" -}}
 org.apache.kafka.common.security.scram.ScramLoginModule required username="{{ . }}" password="${secret:/run/secrets/kserver/auth:password}";
@@ -95,7 +110,7 @@ listeners={{ join "," $listeners }}
 advertised.listeners={{ join "," $advertised }}
 listener.security.protocol.map=CLIENT:{{ $protocol }},INTERNAL:{{ $protocol }},CONTROLLER:{{ $protocol }},EXTERNAL:{{ $protocol }}
 controller.listener.names=CONTROLLER
-metrics.listeners=http://:9404
+metrics.listeners=http://:9404{{ if include "kserver.scrapesTLS" $root }},https://:9405{{ end }}
 cluster.initial.controllers={{ join "," $voters }}
 config.providers=env,file,dir{{ if $values.auth.secretName }},secret{{ end }}{{ if $racks }},label{{ end }}
 {{- if $broker }}

@@ -29,6 +29,14 @@
   {{- if has .name $users }}{{ fail (printf "auth.users: the user %s is listed twice, or is the user of the nodes" .name) }}{{ end }}
   {{- $users = append $users .name }}
 {{- end }}
+{{- $openMetrics := include "kserver.enabledEverywhere" (dict "root" . "key" "metrics.allow.anonymous") }}
+{{- if .Values.monitoring.secretName }}
+  {{- if not .Values.auth.secretName }}{{ fail "monitoring.secretName needs auth.secretName" }}{{ end }}
+  {{- $scraper := include "kserver.scraper" . }}
+  {{- if has $scraper $users }}{{ fail (printf "auth: %s is the user of the scraper, whom monitoring.secretName adds" $scraper) }}{{ end }}
+{{- else if and .Values.auth.secretName .Values.monitoring.serviceMonitor.enabled (not $openMetrics) }}
+  {{- fail "the metrics need a login: set monitoring.secretName, or open them to everyone with config: {metrics.allow.anonymous: true}" }}
+{{- end }}
 {{- if and .Values.tls.externalSecretName (or (not .Values.tls.secretName) (eq $external.type "None")) }}
   {{- fail "tls.externalSecretName needs tls.secretName and external.type" }}
 {{- end }}

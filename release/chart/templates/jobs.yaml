@@ -20,7 +20,16 @@
 
 {{- $wait := dict "name" "wait" "args" (list "cluster" "health" "--wait") }}
 {{- $commands := list }}
-{{- range $i, $user := .Values.auth.users }}
+{{- $users := .Values.auth.users }}
+{{- with .Values.monitoring.secretName }}
+  {{- $scraper := include "kserver.scraper" $ }}
+  {{- $users = append $users (dict "name" $scraper "secretName" .) }}
+  {{- /* Where all is open without an ACL, the first one would lock the other users out. */}}
+  {{- if not (include "kserver.enabledEverywhere" (dict "root" $ "key" "allow.everyone.if.no.acl.found")) }}
+    {{- $commands = list (dict "name" "scraper-acl" "args" (list "acl" "add" "--user" $scraper "--cluster" "describe")) }}
+  {{- end }}
+{{- end }}
+{{- range $i, $user := $users }}
   {{- $key := .key | default "password" }}
   {{- $args := list "user" "add" .name (print "--password-file=/run/secrets/kserver/user/" $key) }}
   {{- $commands = append $commands (dict "name" (print "user-" $i) "args" $args "secret" .secretName "key" $key) }}

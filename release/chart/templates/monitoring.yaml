@@ -1,6 +1,16 @@
 {{- $name := include "kserver.name" . }}
 {{- with .Values.monitoring.serviceMonitor }}
 {{- if .enabled }}
+{{- if $.Values.monitoring.secretName }}
+---
+# The Prometheus Operator reads even the name of a user only from a Secret.
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "kserver.metadata" (dict "root" $ "name" (print $name "-scraper-name")) | nindent 2 }}
+data:
+  username: {{ include "kserver.scraper" $ | b64enc }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -12,8 +22,22 @@ spec:
       {{- include "kserver.selector" $ | nindent 6 }}
       app.kubernetes.io/component: nodes
   endpoints:
-    - port: http-metrics
-      interval: {{ quote .interval }}
+    - interval: {{ quote .interval }}
+      {{- if include "kserver.scrapesTLS" $ }}
+      port: https-metrics
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: {{ quote $.Values.tls.secretName }}, key: ca.crt}}
+        # Prometheus connects to IP addresses. All pods have the same certificate.
+        serverName: {{ include "kserver.host" (dict "root" $ "role" "broker" "index" 0) }}
+      {{- else }}
+      port: http-metrics
+      {{- end }}
+      {{- with $.Values.monitoring.secretName }}
+      basicAuth:
+        username: {name: {{ $name }}-scraper-name, key: username}
+        password: {name: {{ quote . }}, key: password}
+      {{- end }}
       relabelings:
         # The alerts and the dashboard tell clusters apart by a job name that starts with "kserver".
         - {action: replace, targetLabel: job, replacement: "kserver/{{ $.Release.Namespace }}/{{ $name }}"}

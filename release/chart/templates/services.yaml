@@ -34,6 +34,9 @@ spec:
     - {name: tcp-internal, port: 9091}
     - {name: tcp-controller, port: 9093}
     - {name: http-metrics, port: 9404}
+    {{- if include "kserver.scrapesTLS" . }}
+    - {name: https-metrics, port: 9405}
+    {{- end }}
 {{- if include "kserver.stableAddresses" . }}
 {{- range $role := include "kserver.roles" . | splitList "," }}
 {{- $set := dict "root" $ "role" $role }}

@@ -73,6 +73,9 @@ spec:
           {{- include "kserver.node" $set | nindent 10 }}
           ports:
             - {name: metrics, containerPort: 9404}
+            {{- if include "kserver.scrapesTLS" $ }}
+            - {name: https-metrics, containerPort: 9405}
+            {{- end }}
             {{- if $broker }}
             - {name: client, containerPort: 9092}
             - {name: internal, containerPort: 9091}

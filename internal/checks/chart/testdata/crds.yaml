@@ -27,6 +27,17 @@ spec:
                     properties:
                       port: {type: string}
                       interval: {type: string}
+                      scheme: {type: string}
+                      basicAuth:
+                        type: object
+                        properties:
+                          username: &key {type: object, properties: {name: {type: string}, key: {type: string}}}
+                          password: *key
+                      tlsConfig:
+                        type: object
+                        properties:
+                          serverName: {type: string}
+                          ca: {type: object, properties: {secret: *key}}
                       relabelings:
                         type: array
                         items:

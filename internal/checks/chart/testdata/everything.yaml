@@ -42,6 +42,7 @@ external:
   trafficPolicy: Local
   annotations: {example.com/hostname: "kafka-{id}.example.com", example.com/note: "a: \"b\"\n# {{ c }}"}
 monitoring:
+  secretName: "6"
   serviceMonitor: {enabled: true, interval: 15s, labels: {release: "1"}}
   rules: {enabled: true, labels: {release: "1"}}
   dashboard: {enabled: true}
