@@ -100,6 +100,12 @@ func (r *reader) read(path string) string {
 
 // follow goes through a page from its beginning to its end.
 func (r *reader) follow(p *page) {
+	r.followBlocks(p)
+	r.stopServers(0)
+}
+
+// followBlocks is like follow, but leaves the servers running.
+func (r *reader) followBlocks(p *page) {
 	for i := 0; i < len(p.blocks) && !r.t.Failed(); i++ {
 		b, where := p.blocks[i], fmt.Sprintf("%s:%d", p.path, p.blocks[i].line)
 		var shown *string
@@ -154,7 +160,6 @@ func (r *reader) follow(p *page) {
 			r.run(where, b, shown)
 		}
 	}
-	r.stopServers(0)
 }
 
 // directory returns the working directory after the previous example.

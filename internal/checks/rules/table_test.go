@@ -249,6 +249,7 @@ var allowed = []rule{
 		"client", "client/command", "client/records/...", "client/recordtext", "client/schemas", "protocol/operations", "web",
 		"schema", "schema/catalog", "security/acl", "web/registry",
 	}},
+	{"security/waystest", []string{"client", "protocol", "protocol/operations"}},
 
 	// Programs.
 	{"cmd/kserver/internal/installed", nil},
@@ -297,7 +298,7 @@ var shared = []string{
 }
 
 // clients are the packages that may use clientLibraries outside tests.
-var clients = []string{"client/...", "web/...", "cmd/kserver/internal/...", "cmd/kbench/...", "bench/..."}
+var clients = []string{"client/...", "web/...", "cmd/kserver/internal/...", "cmd/kbench/...", "bench/...", "security/waystest"}
 
 // clientLibraries are the packages of the Kafka client library that talk to a broker.
 var clientLibraries = []string{
