@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,13 +14,15 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
+type sender func(*Range) ([]byte, error)
+
 // consumeUnchecked reads like a consumer that trusts the broker: it checks nothing, drops a partial batch, and fetches again after a
 // response that broke off. It returns the batches that it got before an error. Their leader epochs, which no checksum covers, are 0.
-func consumeUnchecked(t *testing.T, m *LogManager, l *Log, maxBytes int, send func(*Range) ([]byte, error)) (got []byte, _ error) {
+func consumeUnchecked(t *testing.T, m *LogManager, l *Log, offset int64, maxBytes int, send sender) (got []byte, _ error) {
 	t.Helper()
-	for offset, fetches := int64(0), 0; offset < l.LogEndOffset(); fetches++ {
+	for fetches := 0; offset < l.LogEndOffset(); fetches++ {
 		if m.Step(); fetches > 100 {
-			t.Fatalf("the consumer neither gets past offset %d nor an error", offset)
+			return got, fmt.Errorf("the consumer neither gets past offset %d nor an error", offset)
 		}
 		info, err := l.ReadRecords(offset, maxBytes, l.LogEndOffset(), true, false)
 		if err != nil {
@@ -50,35 +53,38 @@ func copyInPieces(r *Range) ([]byte, error) {
 	return b, nil
 }
 
-// Whichever bit of a log rots, a consumer gets the right batches, and then an error instead of a wrong one.
+// Whichever bit of a log rots, and wherever a consumer begins, it gets the right batches, and then an error instead of a wrong one.
 func TestConsumerGetsNoRottenBatch(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	cfg := testLogConfig()
 	cfg.SegmentBytes, cfg.IndexIntervalBytes = 500, 200
 	l := create(t, m, testTP, cfg)
-	for i := range 11 {
-		appendBatch(t, l, batchSpec{records: 1 + i%2, value: "amount=1000"})
+	for i := range 7 {
+		appendBatch(t, l, batchSpec{records: 1 + i%4, value: "amount=1000"})
 	}
-	want, err := consumeUnchecked(t, m, l, 1<<20, copyInPieces)
+	wants := make([][]byte, l.LogEndOffset())
+	for from := range wants {
+		wants[from], _ = consumeUnchecked(t, m, l, int64(from), 1<<20, copyInPieces)
+	}
 	segments := l.Segments()
-	if err = errors.Join(err, m.Close()); err != nil || len(segments) < 3 {
+	if err := m.Close(); err != nil || len(segments) < 2 {
 		t.Fatal(err, segments)
 	}
-	for _, s := range segments[:2] {
+	for _, s := range segments {
 		for at := range s.Size {
 			for i, bit := range []byte{0x01, 0x02, 0x20, 0x80} {
 				disk := mem.Crash(0)
 				m := openManager(t, Config{FS: disk, Stepped: true})
 				l := create(t, m, testTP, cfg)
-				if err := l.Load(); err != nil {
-					t.Fatal(err)
-				}
+				must(t, l.Load())
 				flipBits(t, disk, "/data/t-0/"+ondisk.OffsetFileName(s.BaseOffset)+".log", at, bit)
-				got, err := consumeUnchecked(t, m, l, []int{1, 150, 250, 1 << 20}[(i+int(at))%4], copyInPieces)
-				if !bytes.HasPrefix(want, got) || len(got) < len(want) && !errors.Is(err, ErrCorrupt) {
-					t.Errorf("bit %#x of byte %d in segment %d: %d of %d bytes, right ones: %t, %v",
-						bit, at, s.BaseOffset, len(got), len(want), bytes.HasPrefix(want, got), err)
+				for from, want := range slices.Backward(wants) { // the late ones first, before the damage is known
+					got, err := consumeUnchecked(t, m, l, int64(from), []int{1, 150, 250, 1 << 20}[(i+int(at))%4], copyInPieces)
+					if !bytes.HasPrefix(want, got) || len(got) < len(want) && !errors.Is(err, ErrCorrupt) {
+						t.Errorf("bit %#x of byte %d in segment %d, from offset %d: %d of %d bytes, right ones: %t, %v",
+							bit, at, s.BaseOffset, from, len(got), len(want), bytes.HasPrefix(want, got), err)
+					}
 				}
 				m.Close()
 			}
@@ -110,11 +116,11 @@ func TestSendfileVerifiesAllButTheTail(t *testing.T) {
 	}
 	size := int(l.Size())
 	flipBits(t, vfs.OS, fmt.Sprint(dir, "/t-0/", ondisk.OffsetFileName(0), ".log"), int64(size/2), 1)
-	if got, err := consumeUnchecked(t, m, l, 1<<20, sendfile); len(got) != size || err != nil {
+	if got, err := consumeUnchecked(t, m, l, 0, 1<<20, sendfile); len(got) != size || err != nil {
 		t.Errorf("the tail: %d of %d bytes, %v", len(got), size, err)
 	}
 	clock.Advance(time.Second)
-	if got, err := consumeUnchecked(t, m, l, 1<<20, sendfile); len(got) != size/3 || !errors.Is(err, ErrCorrupt) {
+	if got, err := consumeUnchecked(t, m, l, 0, 1<<20, sendfile); len(got) != size/3 || !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a backlog: %d of %d bytes, %v", len(got), size, err)
 	}
 }

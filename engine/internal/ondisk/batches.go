@@ -1,6 +1,7 @@
 package ondisk
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -137,26 +138,41 @@ func (w *HeaderWalk) Open(f vfs.File, end int64, noWait bool) {
 // Close releases the walk's buffer. It does not close the file.
 func (w *HeaderWalk) Close() { headerBuffers.Put(w.buf) }
 
-// read returns the n bytes at pos, which are valid until the next call. n is at most headerChunk.
-func (w *HeaderWalk) read(pos, n int64) (recordbatch.Batch, error) {
-	if pos < w.chunkAt || pos+n > w.chunkAt+int64(len(w.chunk)) {
-		w.chunk = (*w.buf)[:min(int64(headerChunk), w.end-pos)]
-		w.chunkAt = pos
-		if err := ReadFull(w.f, w.chunk, pos, w.noWait); err != nil {
-			w.chunk = nil
-			return nil, err
-		}
+// Verify returns ErrCorrupt if the checksum of a batch is wrong. The zero BatchInfo passes.
+func (w *HeaderWalk) Verify(b BatchInfo) error {
+	var v recordbatch.Verifier
+	var err error
+	if b.Position >= w.chunkAt && b.End() <= w.chunkAt+int64(len(w.chunk)) {
+		err = v.Write(w.chunk[b.Position-w.chunkAt:][:b.Size])
+	} else {
+		err = ReadPieces(w.f, b.Position, b.End(), w.noWait, v.Write)
 	}
-	return w.chunk[pos-w.chunkAt:][:n], nil
+	if errors.Is(err, recordbatch.ErrCRC) {
+		return fmt.Errorf("%w: position %d: %w", ErrCorrupt, b.Position, err)
+	}
+	return err
 }
 
-// Verify checks the checksum of a batch without records. Such a batch is small.
-func (w *HeaderWalk) Verify(b BatchInfo) error {
-	batch, err := w.read(b.Position, min(b.Size, headerChunk))
-	if err != nil {
-		return err
+// pieces fit into a core's cache.
+var pieces = sync.Pool{New: func() any { return new([128 << 10]byte) }}
+
+// ReadPieces passes the bytes [from, to) of a file to use, in pieces that are valid during the call. It ends at the first error.
+func ReadPieces(f vfs.File, from, to int64, noWait bool, use func([]byte) error) error {
+	if from >= to {
+		return nil
 	}
-	return batch.CheckCRC()
+	buf := pieces.Get().(*[128 << 10]byte)
+	defer pieces.Put(buf)
+	for ; from < to; from += int64(len(buf)) {
+		p := buf[:min(to-from, int64(len(buf)))]
+		if err := ReadFull(f, p, from, noWait); err != nil {
+			return err
+		}
+		if err := use(p); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // At returns the batch at pos and its 61-byte header, valid until the next call.
@@ -168,10 +184,15 @@ func (w *HeaderWalk) At(pos int64) (BatchInfo, recordbatch.Batch, error) {
 	if pos < 0 || pos+recordbatch.HeaderSize > w.end { // a damaged index can yield a negative position
 		return BatchInfo{}, nil, fmt.Errorf("%w: %d bytes at position %d are too few for a batch", ErrCorrupt, w.end-pos, pos)
 	}
-	h, err := w.read(pos, recordbatch.HeaderSize)
-	if err != nil {
-		return BatchInfo{}, nil, err
+	if pos < w.chunkAt || pos+recordbatch.HeaderSize > w.chunkAt+int64(len(w.chunk)) {
+		w.chunk = (*w.buf)[:min(int64(headerChunk), w.end-pos)]
+		w.chunkAt = pos
+		if err := ReadFull(w.f, w.chunk, pos, w.noWait); err != nil {
+			w.chunk = nil
+			return BatchInfo{}, nil, err
+		}
 	}
+	h := recordbatch.Batch(w.chunk[pos-w.chunkAt:][:recordbatch.HeaderSize])
 	size, err := recordbatch.PeekSize(h)
 	if err != nil {
 		return BatchInfo{}, nil, fmt.Errorf("%w: position %d: %w", ErrCorrupt, pos, err)

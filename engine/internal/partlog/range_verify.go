@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"sync"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/protocol/recordbatch"
@@ -21,9 +20,6 @@ type verification struct {
 	batches recordbatch.Verifier
 }
 
-// verifyBuffers fit into a core's cache.
-var verifyBuffers = sync.Pool{New: func() any { return new([128 << 10]byte) }}
-
 // SetForConsumer makes ReadAt and SendTo fail with ErrCorrupt rather than complete a corrupt batch.
 func (r *Range) SetForConsumer() {
 	r.verified.on = true
@@ -36,7 +32,7 @@ func (r *Range) verifyToSend(off, end int64) error {
 	if !r.verified.on || r.verified.done == 0 && r.isFresh(off) {
 		return nil
 	}
-	return r.verifyUpTo(end)
+	return r.report(r.verifyUpTo(end))
 }
 
 // verifyRead verifies the bytes p, which were read at the position off, and all before them.
@@ -45,44 +41,27 @@ func (r *Range) verifyRead(p []byte, off int64) error {
 		return nil
 	}
 	if err := r.verifyUpTo(off); err != nil {
-		return err
+		return r.report(err)
 	}
-	return r.verifyNext(p[min(r.verifiedEnd()-off, int64(len(p))):])
+	return r.report(r.verifyNext(p[min(r.verifiedEnd()-off, int64(len(p))):]))
 }
 
 func (r *Range) verifiedEnd() int64 { return r.offset + int64(r.verified.done) }
 
 // verifyUpTo reads and verifies what is not yet verified below the position end.
 func (r *Range) verifyUpTo(end int64) error {
-	if r.verifiedEnd() >= end {
-		return nil
-	}
-	buf := verifyBuffers.Get().(*[128 << 10]byte)
-	defer verifyBuffers.Put(buf)
-	for at := r.verifiedEnd(); at < end; at = r.verifiedEnd() {
-		p := buf[:min(end-at, int64(len(buf)))]
-		if err := ondisk.ReadFull(r.file, p, at, false); err != nil {
-			return r.damaged(err)
-		}
-		if err := r.verifyNext(p); err != nil {
-			return err
-		}
-	}
-	return nil
+	return ondisk.ReadPieces(r.file, r.verifiedEnd(), end, false, r.verifyNext)
 }
 
 // verifyNext verifies the bytes that follow the verified ones.
 func (r *Range) verifyNext(p []byte) error {
 	v := &r.verified
+	v.done += len(p)
 	err := v.batches.Write(p)
-	if err == nil && len(p) > 0 && v.done+len(p) == r.size {
+	if err == nil && len(p) > 0 && v.done == r.size {
 		err = r.verifyEnd()
 	}
-	if err != nil {
-		return r.damaged(err)
-	}
-	v.done += len(p)
-	return nil
+	return err
 }
 
 // verifyEnd finds a corrupt length or base offset in the range's last batch, which no later batch of the range exposes.
@@ -111,8 +90,11 @@ func (r *Range) offsetAt(position int64) (int64, error) {
 	return int64(binary.BigEndian.Uint64(base[:])), err
 }
 
-// damaged reports a failed verification to the owner of the file, which finds the batch and replaces its copy.
-func (r *Range) damaged(cause error) error {
+// report tells the owner of the file if a verification has failed. It then finds the batch, and replaces its copy.
+func (r *Range) report(cause error) error {
+	if cause == nil {
+		return nil
+	}
 	err := fmt.Errorf("%w: %w", ErrCorrupt, cause)
 	if r.outside != nil {
 		r.outside.Damaged(err)

@@ -84,6 +84,7 @@ type readPositions struct {
 	segment    *segment.Segment
 	next       *segment.Segment // the one after segment, nil if segment is active
 	size       int64            // of segment
+	logEnd     int64            // when it had that size
 	start      int64            // position of the batch that holds the offset
 	startBase  int64            // base offset of that batch
 	firstBatch int64            // size of that batch
@@ -185,7 +186,7 @@ func (r logRead) findPositions() (p readPositions, empty bool, err error) {
 		return p, true, nil
 	}
 	i := segment.IndexOf(l.segments, offset)
-	p = readPositions{segment: l.segments[i], size: l.segments[i].Size(), start: -1, firstBatch: -1, end: -1, cut: -1}
+	p = readPositions{segment: l.segments[i], size: l.segments[i].Size(), logEnd: end, start: -1, firstBatch: -1, end: -1, cut: -1}
 	if i+1 < len(l.segments) {
 		p.next = l.segments[i+1]
 		if upTo >= p.next.Base {
@@ -241,6 +242,9 @@ func (r logRead) readPinned(p readPositions) (_ ReadInfo, err error) {
 				return ReadInfo{}, fmt.Errorf("%w: no batch contains offset %d", ErrCorrupt, r.offset)
 			}
 			return ReadInfo{}, errNextSegment
+		}
+		if b.LastOffset >= p.logEnd { // no later batch exposes its base offset
+			return ReadInfo{}, s.OutOfOrderError(b)
 		}
 		p.start, p.startBase, p.firstBatch, p.empty = b.Position, b.BaseOffset, b.Size, b.Empty
 	}

@@ -67,7 +67,8 @@ func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) 
 	var w ondisk.HeaderWalk
 	w.Open(f, size, noWait)
 	defer w.Close()
-	expect := s.Base
+	// Where no batch holds the offset, the one before may have lost it by a corrupt header.
+	expect, passed := s.Base, ondisk.BatchInfo{}
 	for first := indexed; ; first = false {
 		b, _, err = w.At(pos)
 		if first && !planted.Is(planted.IndexTrusted) &&
@@ -75,7 +76,7 @@ func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) 
 			return b, false, fmt.Errorf("%w: entry for offset %d does not match its batch", index.ErrDamaged, s.Base+int64(entry.RelOffset))
 		}
 		if err == io.EOF {
-			return b, false, nil
+			return b, false, w.Verify(passed)
 		}
 		if err != nil {
 			return b, false, fmt.Errorf("%s: %w", s.Path(), err)
@@ -83,9 +84,14 @@ func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) 
 		if err := s.CheckOrder(b, expect); err != nil {
 			return b, false, err
 		}
-		if b.BaseOffset > offset { // a compaction gap, unless this batch's base offset is corrupt
+		if b.BaseOffset > expect && !first { // a compaction gap, unless this batch's base offset is corrupt
 			if next, _, err := w.At(b.End()); err == nil && next.BaseOffset <= b.LastOffset {
 				return b, false, s.OutOfOrderError(next)
+			}
+		}
+		if b.BaseOffset > offset {
+			if err := w.Verify(passed); err != nil {
+				return b, false, err
 			}
 			if useIndex {
 				if err := s.checkGap(b, noWait); err != nil {
@@ -96,7 +102,7 @@ func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) 
 		if b.LastOffset >= offset {
 			return b, true, nil
 		}
-		pos, expect = b.End(), b.LastOffset+1
+		pos, expect, passed = b.End(), b.LastOffset+1, b
 	}
 }
 
