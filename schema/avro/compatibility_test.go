@@ -105,6 +105,8 @@ func TestLogicalTypesKeepTheirMeaning(t *testing.T) {
 	}{
 		{old: decimal(9, 2), new: decimal(9, 4)},
 		{old: decimal(9, 2), new: decimal(11, 4)},
+		{old: strings.Replace(decimal(9, 2), ":2", ":2.0", 1), new: strings.Replace(decimal(9, 4), ":4", ":4.0", 1)},
+		{old: strings.Replace(decimal(9, 2), ":2", `:"2"`, 1), new: strings.Replace(decimal(9, 4), ":4", `:"4"`, 1)},
 		{old: decimal(2000, 1001), new: decimal(2000, 1002)},
 		{old: decimal(9, 2), new: decimal(12, 2), backward: true},
 		{decimal(9, 0), `{"type":"bytes","logicalType":"decimal","precision":9}`, true, true},

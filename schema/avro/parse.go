@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kserver/schema/format"
@@ -323,16 +325,23 @@ func (p *parser) field(record *node, o value, depth int) (f field, err error) {
 
 func (n *node) floating() bool { return n.kind == "float" || n.kind == "double" }
 
+// digits reads the scale or precision of a decimal. Some readers also take 2.0 or "2" for 2.
+func digits(v value) int {
+	number, _ := strconv.ParseFloat(strings.Trim(v.raw, `"`), 64) // 0 if it is none
+	if number >= 0 && number <= math.MaxInt32 {
+		return int(number)
+	}
+	return 0
+}
+
 // setLogical sets the logical type if it fits the underlying type. Otherwise it is ignored, as the
 // specification requires.
 func (n *node) setLogical(o value) {
 	logical := o.get("logicalType").text()
 	switch logical + " " + n.kind {
 	case "decimal bytes", "decimal fixed":
-		scale, _ := o.get("scale").integer(32)
-		precision, _ := o.get("precision").integer(32)
-		n.precision = max(int(precision), 0)
-		if n.scale = max(int(scale), 0); n.scale > maxScale {
+		n.precision, n.scale = digits(o.get("precision")), digits(o.get("scale"))
+		if n.scale > maxScale {
 			return
 		} else if n.scale > n.precision { // readers then ignore the logical type
 			n.precision = 0

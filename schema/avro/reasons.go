@@ -43,7 +43,7 @@ func (e *explainer) explain(r, w *node, below ...string) {
 	case r.kind == "union":
 		e.union(r, w)
 	case e.matches(r, w) && !keepsMeaning(r, w):
-		e.add("LOGICAL_TYPE_MISMATCH", "logicalType", "%s in the %s schema would misread %s in the %s schema: add a new field instead",
+		e.add(format.LogicalTypeMismatch, "logicalType", "%s in the %s schema would misread %s in the %s schema: add a new field instead",
 			describeLogical(r), format.Reader, describeLogical(w), format.Writer)
 	case r.kind != w.kind:
 		e.add("TYPE_MISMATCH", "", "the type %s in the %s schema cannot read the type %s in the %s schema", r, format.Reader, w,

@@ -63,11 +63,12 @@ func (c *Catalog) incompatibilities(n *candidate, versions iter.Seq[*entry]) []s
 		return nil
 	}
 	ownGroup, _ := n.metadata.property(group)
+	var latest format.Schema // the first of the versions
 	for e := range versions {
 		if itsGroup, _ := e.metadata.property(group); e.deleted || group != "" && itsGroup != ownGroup && !e.metadata.hides(group) {
 			continue
 		}
-		if messages := c.compare(n, e, direction); len(messages) > 0 {
+		if messages := c.compare(n, e, latest, direction); len(messages) > 0 {
 			return append(messages,
 				fmt.Sprintf("{oldSchemaVersion: %d}", e.version),
 				fmt.Sprintf("{oldSchema: '%.*s'}", maxQuotedRunes, e.text),
@@ -76,11 +77,15 @@ func (c *Catalog) incompatibilities(n *candidate, versions iter.Seq[*entry]) []s
 		if !isTransitive {
 			break
 		}
+		if latest == nil {
+			latest, _ = c.parse(e.subject, e.content) // compare has parsed it
+		}
 	}
 	return nil
 }
 
-func (c *Catalog) compare(n *candidate, e *entry, direction string) (messages []string) {
+// compare checks a candidate against one version. latest is nil for the first, and otherwise that first version.
+func (c *Catalog) compare(n *candidate, e *entry, latest format.Schema, direction string) (messages []string) {
 	add := func(errorType, description, path string) {
 		messages = append(messages, fmt.Sprintf("{errorType:'%s', description:'%s', additionalInfo:'%s'}", errorType, description, path))
 	}
@@ -98,10 +103,16 @@ func (c *Catalog) compare(n *candidate, e *entry, direction string) (messages []
 	if setting[string](n.config, policyField) == "LENIENT" {
 		policy = format.Lenient
 	}
-	check := func(reader, writer format.Schema, readerName, writerName string) {
-		reasons, err := reader.Check(writer, policy)
+	check := func(against func(format.Schema) ([]format.Reason, error), readerName, writerName string) {
+		reasons, err := against(n.parsed)
 		if err != nil {
 			add("TOO_COMPLEX", fmt.Sprintf("The schemas cannot be compared: %v. %s", err, advice), "")
+		}
+		if latest != nil && len(reasons) > 0 && len(reasons) < format.MaxReasons {
+			past, _ := against(latest) // no schema could undo a change of meaning that has happened
+			reasons = slices.DeleteFunc(reasons, func(r format.Reason) bool {
+				return r.Type == format.LogicalTypeMismatch && slices.ContainsFunc(past, func(p format.Reason) bool { return p.Text == r.Text })
+			})
 		}
 		names := strings.NewReplacer(format.Reader, readerName, format.Writer, writerName)
 		for _, r := range reasons {
@@ -109,10 +120,10 @@ func (c *Catalog) compare(n *candidate, e *entry, direction string) (messages []
 		}
 	}
 	if direction != levelForward {
-		check(n.parsed, old, "new", "old")
+		check(func(s format.Schema) ([]format.Reason, error) { return s.Check(old, policy) }, "new", "old")
 	}
 	if direction != levelBackward {
-		check(old, n.parsed, "old", "new")
+		check(func(s format.Schema) ([]format.Reason, error) { return old.Check(s, policy) }, "old", "new")
 	}
 	return messages
 }

@@ -81,6 +81,9 @@ const (
 	Lenient
 )
 
+// LogicalTypeMismatch is the Type of a Reason that other registries do not know, so a subject's history may have it.
+const LogicalTypeMismatch = "LOGICAL_TYPE_MISMATCH"
+
 // Reason is one cause of an incompatibility.
 type Reason struct {
 	// Type is Confluent's errorType, such as READER_FIELD_MISSING_DEFAULT_VALUE.
