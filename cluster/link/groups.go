@@ -27,6 +27,8 @@ type snapshot struct {
 	// awaited holds the topics that may have the output of those groups. ends covers them and the mirrors.
 	awaited []*mirror
 	ends    offsets
+	// rewound means that the offsets are the starts of the mirrors; see rewind.
+	rewound bool
 	// hidden means that errHiddenGroups is among the faults.
 	hidden bool
 	// down holds the brokers of the source that have not responded. They are among the faults.
@@ -121,6 +123,10 @@ func (l *link) copyOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bo
 	if err := l.noteLeftovers(t, s); err != nil {
 		s.conflict("", "older copies of group offsets are unknown: "+sentence(err))
 	}
+	return l.sendOffsets(t, v, s, validateOnly)
+}
+
+func (l *link) sendOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bool) error {
 	if len(s.groups) == 0 {
 		return nil
 	}
@@ -143,7 +149,7 @@ func (l *link) copyOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bo
 		}
 		broker := topic.Partitions[protocol.CoordinatorPartition(g.name, int32(len(topic.Partitions)))].Leader
 		for _, run := range chunks(v.within(mirrors, s.ends, g.offsets), chunkBytes, offsetBytes) {
-			c := &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly}
+			c := &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly, IfAbsent: s.rewound}
 			byBroker[broker] = append(byBroker[broker], c)
 		}
 	}

@@ -95,3 +95,20 @@ func holdupAt(key operations.Partition, own *progress, ends offsets) *holdup {
 	}
 	return &holdup{key, errLags, own.Records == 0} // without lag, the source has lost its last records
 }
+
+// rewind returns a snapshot that is safe during any holdup: the groups that have no copy yet get the starts of the mirrors.
+// After a failover, most consumers without an offset would begin at the end.
+func (s *snapshot) rewind(v *view) *snapshot {
+	rewound := &snapshot{readMs: s.readMs, mirrors: s.mirrors, ends: s.ends, rewound: true}
+	for _, g := range s.groups {
+		starts := &sourceGroup{name: g.name}
+		for _, o := range g.offsets {
+			if m := s.mirrors[o.Topic]; m != nil && int(o.Partition) < len(m.Partitions) {
+				o.Offset, o.Metadata = max(0, v.of(m, int(o.Partition)).Start), nil
+				starts.offsets = append(starts.offsets, o)
+			}
+		}
+		rewound.groups = append(rewound.groups, starts)
+	}
+	return rewound
+}

@@ -92,14 +92,16 @@ func (s *syncState) interrupt() { s.heard = time.Time{} }
 // storePending gives the mirrors a moment to reach a snapshot.
 func (l *link) storePending(t *serial.Task, s *snapshot) {
 	var h *holdup
+	var v *view
 	for wait := tick; wait < refreshInterval/2; wait *= 4 {
 		t.Sleep(wait)
-		v := l.gather(t)
+		v = l.gather(t)
 		if h = l.findHoldup(v, s); h == nil {
 			l.sync.pending, l.sync.held, l.sync.groupsErr = nil, nil, l.store(t, v, s)
 			return
 		}
 	}
+	l.sync.groupsErr = l.sendOffsets(t, v, s.rewind(v), false)
 	if h.retake {
 		l.sync.pending = nil
 	}

@@ -229,7 +229,9 @@ func TestOffsetsNeverPassMissingRecords(t *testing.T) {
 				s.follows("a", 1, promptly)
 				topic := trouble(&s)
 				s.commit("a", 2)
+				s.commit("late", 2)
 				s.keeps("a", 1, 2*time.Minute)
+				s.expectCopy("late", 0, promptly) // without an offset, it would begin at the end
 				s.expectNamed(fmt.Sprintf(`%q,"reason":"the offsets of all groups wait for partition 0`, topic))
 				s.heal() // a link changes only while it reaches its source
 				s.exclude(topic)

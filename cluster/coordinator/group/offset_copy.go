@@ -39,6 +39,8 @@ type Copy struct {
 	// ReadMs is when they were read, by clock.Majority.Agreed. A copy never replaces a later one.
 	ReadMs       int64 `json:"read_ms"`
 	ValidateOnly bool  `json:"validate_only,omitempty"`
+	// IfAbsent keeps all offsets that the group has here.
+	IfAbsent bool `json:"if_absent,omitempty"`
 }
 
 // CopiedOffset is the offset of a group in one partition.
@@ -93,6 +95,9 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 		old := s.offsets[from.Group].get(o.Topic, o.Partition)
 		if old != nil && (old.isOfOther(topic.ID) || !old.copied && old.commitMs < mirroring.SinceMs) {
 			old = nil
+		}
+		if old != nil && from.IfAbsent {
+			continue
 		}
 		key := offsetKey{o.Topic, o.Partition}
 		if old != nil && old.copied && (old.absentMs > 0 || old.commitMs > latestMs) {
