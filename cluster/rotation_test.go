@@ -170,21 +170,23 @@ func (c *rawConn) wantServed() {
 	c.receive(3, kmsg.NewPtrMetadataResponse())
 }
 
+func logInRaw(t *testing.T, b *Broker, who scram.Auth) *rawConn {
+	c, resp := dialRaw(t, b), kmsg.NewPtrSASLAuthenticateResponse()
+	session, message, _ := who.AsSha256Mechanism().Authenticate(t.Context(), "")
+	for _, mechanism := range []string{"SCRAM-SHA-256", ""} {
+		c.authenticate(mechanism, message)
+		c.receive(2, resp)
+		_, message, _ = session.Challenge(resp.SASLAuthBytes)
+	}
+	c.wantServed()
+	return c
+}
+
 func TestRemovedUserIsDisconnected(t *testing.T) {
 	t.Parallel()
 	b, _ := startNode(t, 1, withSASL("delegation.token.secret.key", "k")...)
 	admin := client(t, b, adminLogin)
-	logIn := func(who scram.Auth) *rawConn {
-		c, resp := dialRaw(t, b), kmsg.NewPtrSASLAuthenticateResponse()
-		session, message, _ := who.AsSha256Mechanism().Authenticate(t.Context(), "")
-		for _, mechanism := range []string{"SCRAM-SHA-256", ""} {
-			c.authenticate(mechanism, message)
-			c.receive(2, resp)
-			_, message, _ = session.Challenge(resp.SASLAuthBytes)
-		}
-		c.wantServed()
-		return c
-	}
+	logIn := func(who scram.Auth) *rawConn { return logInRaw(t, b, who) }
 	token, err := kadm.NewClient(admin).CreateDelegationToken(testContext(t), kadm.CreateDelegationToken{})
 	err = errors.Join(err, alterPassword(t, admin, "bob", "1"), alterPassword(t, admin, "eve", "1"), alterPassword(t, admin, "ann", "1"))
 	if err != nil {
@@ -202,6 +204,24 @@ func TestRemovedUserIsDisconnected(t *testing.T) {
 	again.wantServed()
 	ann.wantServed()
 	logIn(scram.Auth{User: "eve", Pass: "2"})
+}
+
+// The nodes' user is special only with the password in their settings.
+func TestOtherPasswordOfTheNodesUser(t *testing.T) {
+	t.Parallel()
+	b, _ := startNode(t, 1, withSASL(scramLogin("node", "configured")...)...)
+	admin := client(t, b, adminLogin)
+	var sessions []*rawConn
+	for _, password := range []string{"configured", "leaked"} {
+		if err := alterPassword(t, admin, "node", password); err != nil {
+			t.Fatal(err)
+		}
+		sessions = append(sessions, logInRaw(t, b, scram.Auth{User: "node", Pass: password}))
+	}
+	if err := alterPassword(t, admin, "node", "configured"); err != nil || !sessions[1].ended() {
+		t.Errorf("the leaked password still works; %v", err)
+	}
+	sessions[0].wantServed()
 }
 
 func TestRevokedClientIsDisconnected(t *testing.T) {

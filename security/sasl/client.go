@@ -83,6 +83,11 @@ func User(c Client) string {
 // HasPassword reports whether a client from NewClient has the password of a stored credential. It takes milliseconds.
 func HasPassword(c Client, m ScramMechanism, stored ScramCredential) bool {
 	p, _ := c.(passwordClient)
-	key, err := m.StoredKey(p.password, stored)
+	return m.Matches(p.password, stored)
+}
+
+// Matches reports whether a credential was made from a password.
+func (m ScramMechanism) Matches(password string, stored ScramCredential) bool {
+	key, err := m.StoredKey(password, stored)
 	return err == nil && hmac.Equal(key, stored.StoredKey)
 }

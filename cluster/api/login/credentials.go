@@ -2,6 +2,7 @@ package login
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kserver/cluster/configs"
@@ -18,7 +19,9 @@ type credentials struct {
 	// the metadata has no credential for that user.
 	own           string
 	ownCredential sasl.ScramCredential
-	preferOwn     func() bool // see Config.PreferOwn
+	// matchesOwn reports whether a stored credential has the configured password.
+	matchesOwn func(*metadata.ScramCredential) bool
+	preferOwn  func() bool // see Config.PreferOwn
 	// initial is Config.InitialUsers.
 	initial func() []metadata.ScramCredential
 }
@@ -47,6 +50,13 @@ func newCredentials(m sasl.ScramMechanism, own configs.Credential, l *Logins) cr
 	c := credentials{image: l.image, now: l.now, tokens: &l.tokens, preferOwn: l.preferOwn}
 	if own.User != "" && own.Password != "" {
 		c.own, c.ownCredential = own.User, newCredential(m, own.Password)
+		var matched atomic.Pointer[metadata.ScramCredential] // hashing is slow
+		c.matchesOwn = func(stored *metadata.ScramCredential) bool {
+			if stored != matched.Load() && m.Matches(own.Password, credential(stored)) {
+				matched.Store(stored)
+			}
+			return stored == matched.Load()
+		}
 	}
 	return c
 }
@@ -77,6 +87,15 @@ func (c credentials) User(m sasl.ScramMechanism, name string) (sasl.ScramCredent
 		}
 	}
 	return decoy(image, m, name), false
+}
+
+// isConfigured reports whether a login as the named user needs the password in the node's settings.
+func (c credentials) isConfigured(m sasl.ScramMechanism, name string) bool {
+	if name != c.own {
+		return false
+	}
+	stored, found := c.image().ScramCredential(name, int8(m))
+	return !found || c.matchesOwn(stored)
 }
 
 // Token implements sasl.Credentials.

@@ -67,11 +67,11 @@ type listener struct {
 }
 
 type mechanism struct {
-	name       string
-	maxSession time.Duration
-	begin      func() sasl.Exchange
-	users      sasl.Credentials // for SCRAM
-	own        string           // the SCRAM user in the node's settings
+	name         string
+	maxSession   time.Duration
+	begin        func() sasl.Exchange
+	users        sasl.Credentials       // for SCRAM
+	isConfigured func(user string) bool // for SCRAM; see credentials.isConfigured
 	// state is like sasl.Keys.State. It is nil for a mechanism that needs nothing from outside.
 	state func() (usable bool, err error)
 	// validator is as in configs.OAuth.
@@ -117,7 +117,8 @@ func (l *Logins) newMechanism(m configs.Mechanism, cfg Config) (out mechanism, e
 	case isScram:
 		c := newCredentials(scram, m.Own, l)
 		c.initial = cfg.InitialUsers
-		out.users, out.own, out.begin = c, c.own, func() sasl.Exchange { return sasl.NewScram(scram, c) }
+		out.users, out.begin = c, func() sasl.Exchange { return sasl.NewScram(scram, c) }
+		out.isConfigured = func(user string) bool { return c.isConfigured(scram, user) }
 	case m.Kerberos != nil:
 		err = l.setUpKerberos(&out, m.Kerberos, cfg.Logger)
 	case m.OAuth != nil:

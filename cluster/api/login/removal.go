@@ -47,15 +47,19 @@ func (r *Removal) Ends(s *Session) bool {
 	return stored != nil && stored.since < r.offset && r.logins[stored.Login]
 }
 
-// track exposes a completed login to later removals, and fails if one may have overtaken it. The node's own user is exempt, because
-// it also has a password in the settings.
+// track exposes a completed login to later removals, and fails if one may have overtaken it. A login with the password in the node's
+// settings is not exposed, so that a wrong change does not cut the nodes apart. That password ends with a restart.
 func (s *Session) track(who *sasl.Identity) error {
-	if who.ScramName == "" || !who.Token && who.ScramName == s.mechanism.own {
+	if who.ScramName == "" {
 		return nil
 	}
 	s.stored.Store(&storedLogin{metadata.Login{Name: who.ScramName, Token: who.Token}, s.since})
+	configured := !who.Token && s.mechanism.isConfigured(who.ScramName)
 	if r := s.logins.removal.Load(); r != nil && (r.Ends(s) || s.since < r.previous) {
 		return fmt.Errorf("%w: passwords were changed during the login", ErrUndecided)
+	}
+	if configured {
+		s.stored.Store(nil)
 	}
 	return nil
 }
