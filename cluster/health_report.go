@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"kserver/cluster/agreement"
+	"kserver/cluster/metadata"
 	"kserver/protocol/operations"
 )
 
@@ -62,8 +63,9 @@ func (n *Node) healthReport() operations.Logins {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("it is at %.0f%% of the limit that stops new %s: %s", 100*l.used, l.what, l.advice))
 		}
 	}
-	if err := n.live.LostSecrets(); err != nil {
-		r.Warnings = append(r.Warnings, err.Error())
+	if n.composed.Load() && n.control.Image().KServerVersion() >= 1 {
+		own := n.control.Image().Configs(metadata.BrokerResource(fmt.Sprint(n.cfg.Broker.NodeID)))
+		r.Warnings = append(r.Warnings, n.live.SecretWarnings(own)...)
 	}
 	r.Warnings = append(r.Warnings, n.linkWarnings()...)
 	if n.env.Warnings != nil && n.composed.Load() {

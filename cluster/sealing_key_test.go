@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/security/certificates/certificatestest"
@@ -82,7 +81,7 @@ func TestDynamicSecretsAreSealed(t *testing.T) {
 	set(secret)
 	awaitWarning(t, c.nodes[1], key, false)
 
-	// A secret from before the feature level is sealed when the level is raised.
+	// A secret from before the feature level is named until it is replaced.
 	for level, kind := range []int8{2, 1} { // a safe downgrade, then an upgrade
 		if refusal := setKServerVersion(t, cl, int16(level), kind); refusal != "" {
 			t.Fatal(refusal)
@@ -90,8 +89,12 @@ func TestDynamicSecretsAreSealed(t *testing.T) {
 		if level == 0 {
 			set("early")
 		}
-		waitFor(t, "the stored form", func() bool { return configs.IsSealed(stored()) == (level == 1) && inUse() == "early" })
 	}
+	awaitWarning(t, c.nodes[1], "all nodes can read", true)
+	if set(secret); stored() == secret || inUse() != secret {
+		t.Errorf("%q is stored, and %q in use", stored(), inUse())
+	}
+	awaitWarning(t, c.nodes[1], "all nodes can read", false)
 
 	// A dedicated controller has no key.
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()

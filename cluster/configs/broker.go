@@ -66,7 +66,6 @@ type Broker struct {
 	// Live).
 	start       *Broker
 	shared, own map[string]string
-	lostSecrets []string // the keys that own lacks; see Live.unseal
 }
 
 // Audit configures the audit log of logins, denied requests and changes.

@@ -35,9 +35,8 @@ func (l *Live) Current() *Broker { return l.current.Load() }
 // does not understand or cannot change at run time, and returns an error to log for each setting
 // without effect.
 func (l *Live) Update(shared, own map[string]string) (idle []error) {
-	own, lost := l.unseal(own)
+	own, _ = l.unseal(own)
 	next, idle := l.start.overlay(shared, own)
-	next.lostSecrets = lost
 	l.current.Store(next)
 	return idle
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 
 	"golang.org/x/crypto/nacl/box"
@@ -23,9 +24,6 @@ func IsSecret(key, value string) bool {
 	public := strings.HasSuffix(key, ".ssl.truststore.certificates") && value != "" && !strings.Contains(value, "PRIVATE KEY")
 	return MayBeSecret(key) && !public
 }
-
-// IsSealed reports whether value is a result of Seal.
-func IsSealed(value string) bool { return strings.HasPrefix(value, sealedPrefix) }
 
 // Seal encrypts a value for the broker with a public key.
 func Seal(value string, public *[32]byte, random io.Reader) (string, error) {
@@ -71,11 +69,19 @@ func (l *Live) open(text string) (value []byte, ok bool) {
 	return box.OpenAnonymous(nil, sealed, l.PublicKey(), (*[32]byte)(key.Bytes()))
 }
 
-// LostSecrets returns an error if this broker has dynamic secrets that it cannot open.
-func (l *Live) LostSecrets() error {
-	if lost := l.Current().lostSecrets; len(lost) > 0 {
-		return fmt.Errorf("it cannot read its dynamic settings %s, whose key was on a lost disk: set them again, or unset them",
-			strings.Join(lost, ", "))
+// SecretWarnings describes the secrets among this broker's stored dynamic settings that it cannot open, or that all nodes can read.
+func (l *Live) SecretWarnings(own map[string]string) (warnings []string) {
+	if _, lost := l.unseal(own); len(lost) > 0 {
+		warnings = append(warnings, fmt.Sprintf("it cannot read its dynamic settings %s, whose key was on a lost disk: set them again, "+
+			"or unset them", strings.Join(lost, ", ")))
 	}
-	return nil
+	plain := slices.DeleteFunc(sortedKeys(own), func(key string) bool {
+		_, known := dynamicDef(foldListener(key))
+		return !known || !IsSecret(key, own[key]) || strings.HasPrefix(own[key], sealedPrefix)
+	})
+	if len(plain) > 0 {
+		warnings = append(warnings, fmt.Sprintf("all nodes can read its dynamic settings %s: replace them",
+			strings.Join(plain, ", ")))
+	}
+	return warnings
 }

@@ -94,11 +94,11 @@ func TestWriteCachingNeedsAllBrokers(t *testing.T) {
 	for _, upgraded := range []bool{false, true} {
 		second := metadata.Broker{ID: 2}
 		if upgraded {
-			second.Features = declaredSettings(cfg)
+			second.Features = declaredSettings(cfg, nil)
 		}
 		d := metadata.NewDelta(metadata.NewImage(""))
 		if err := d.ApplyAll([]metadata.Record{
-			&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1, Features: declaredSettings(cfg)}},
+			&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1, Features: declaredSettings(cfg, nil)}},
 			&metadata.RegisterBrokerRecord{Broker: second}, &metadata.TopicRecord{Name: "t", ID: metadata.UUID{1}},
 			&metadata.ConfigRecord{Resource: topic, Name: "write.caching", Value: new("true")},
 		}); err != nil {

@@ -125,7 +125,6 @@ func (c *Controller) accept(op *operation, plan *elect.Plan, records []metadata.
 		c.carryOut("elect leaders", func(p *elect.Plan) []metadata.Record { return p.ReconcileAfter(records) })
 		c.followStore(records)
 		c.releaseBrokers(records)
-		c.sealStored(records)
 	}
 }
 

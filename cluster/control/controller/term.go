@@ -57,7 +57,6 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 		c.write("write its initial metadata records", c.firstRecords(image)...)
 		c.tierTopics(nil)
 		c.releaseBrokers(nil)
-		c.sealStored(nil)
 	})
 }
 
