@@ -22,29 +22,39 @@ func (n *Node) sampleBackupLag(e serial.Executor) {
 		if n.tieringClosed.Load() {
 			return
 		}
-		stats := n.tier.Stats()
+		image, stats := n.control.Image(), n.tier.Stats()
 		lag := metadata.BackupLag{Snapshots: stats.SnapshotLag, Metadata: n.backup.MetadataLag()}
 		lag.Offsets = max(stats.OffsetsLag, stats.PointOverdue)
 		for _, p := range stats.Partitions {
 			lag.Records = max(lag.Records, p.Lag)
 		}
-		n.backupState.Store(&metadata.StoreReport{
-			Lag: lag, Refused: stats.Refused, Point: stats.Point, RemoteOnly: n.remoteOnly(stats.Partitions),
-		})
-		n.env.Clock.AfterFunc(min(n.cfg.Broker.Remote.TaskInterval, maxLagInterval), func() { n.sampleBackupLag(e) })
+		report := &metadata.StoreReport{Lag: lag, Refused: stats.Refused, Point: stats.Point}
+		report.RemoteOnly, report.RemoteOnlyKnown = n.remoteOnly(image, stats.Partitions)
+		n.backupState.Store(report)
+		pause := min(n.cfg.Broker.Remote.TaskInterval, maxLagInterval)
+		if !report.RemoteOnlyKnown {
+			pause = min(pause, time.Second)
+		}
+		n.env.Clock.AfterFunc(pause, func() { n.sampleBackupLag(e) })
 	})
 }
 
-// remoteOnly returns metadata.StoreReport.RemoteOnly, given partitions that are sorted by topic.
-func (n *Node) remoteOnly(partitions []tier.Status) (topics []metadata.UUID) {
-	image := n.control.Image()
+// remoteOnly returns the fields of a metadata.StoreReport. The partitions are sorted by topic, and at least as new as the image.
+func (n *Node) remoteOnly(image *metadata.MetadataImage, partitions []tier.Status) (topics []metadata.UUID, known bool) {
+	own, registered := image.Broker(n.cfg.Broker.NodeID)
+	known = registered && own.Active() && own.Epoch == n.control.BrokerEpoch()
 	for _, p := range partitions {
-		if t, ok := image.Topic(p.Topic); ok && p.RemoteOnly && image.HasDefaultBackup(t) && !image.RemoteOnly(t) {
+		t, ok := image.Topic(p.Topic)
+		if !ok || !image.HasDefaultBackup(t) || image.RemoteOnly(t) {
+			continue
+		}
+		known = known && p.Serves
+		if p.RemoteOnly {
 			topics = append(topics, t.ID)
 		}
 	}
 	topics = slices.Compact(topics)
-	return topics[:min(len(topics), metadata.MaxRemoteOnly)]
+	return topics[:min(len(topics), metadata.MaxRemoteOnly)], known && len(topics) <= metadata.MaxRemoteOnly
 }
 
 // storeReport describes this broker's use of the object store. It returns nil until that has begun, and does not block.

@@ -181,6 +181,8 @@ type StoreReport struct {
 	// RemoteOnly lists topics with the default backup that are not whole on the disks, because a partition has lost all its replicas
 	// and continues from the store. It has at most MaxRemoteOnly, and none that the metadata notes.
 	RemoteOnly []UUID `json:"remoteOnly,omitempty"`
+	// RemoteOnlyKnown means that the broker has been in service, and has judged all such partitions that it leads.
+	RemoteOnlyKnown bool `json:"remoteOnlyKnown,omitempty"`
 	// Point is nil until the broker has read the recovery points.
 	Point *operations.RecoveryPoint `json:"point,omitempty"`
 }

@@ -74,8 +74,9 @@ type Status struct {
 	// 0 while the topic's settings hold uploads back.
 	LagBytes int64
 	Lag      time.Duration
-	// RemoteOnly is true if the log has records that only the store has.
-	RemoteOnly bool
+	// Serves is true if the log is loaded, and waits for no records from the store. RemoteOnly is true if it has records that
+	// only the store has.
+	Serves, RemoteOnly bool
 	// Failing is true if the last step had an error.
 	Failing bool
 }
@@ -104,6 +105,7 @@ func (t *task) status() Status {
 		end = 0
 	}
 	if t.replica.Loaded() {
+		s.Serves = !t.replica.Restoring()
 		s.RemoteOnly = t.log.LocalLogStartOffset() > t.log.LogStartOffset()
 		var oldest time.Time
 		s.LagBytes, oldest = engine.UploadsOf(t.log).Pending(end)

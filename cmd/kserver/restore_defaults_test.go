@@ -241,3 +241,18 @@ func TestCompactionSparesRecordsThatOnlyTheBucketHas(t *testing.T) {
 	u.prints("a\n", words("consume orders --exit-at-end")...)
 	u.run(exitOK, words("topic alter orders -c remote.log.delete.on.disable=true")...)
 }
+
+func TestCompactionWaitsForOfflineLeaders(t *testing.T) {
+	t.Parallel()
+	nodes, u := newProcesses(t, "broker"), newBucketUser(t)
+	u.start(nodes)
+	u.awaitOutput("created", words("topic create orders -r 1")...)
+	u.run(exitOK, words("partition reassign orders -p 0 --to 4")...)
+	u.run(exitOK, words("produce orders --key k --value a")...)
+	u.awaitStored("orders", 1)
+	nodes[3].loseDisk()
+	u.await("the refusal", func() bool {
+		_, _, stderr := u.execute(words("topic alter orders -c cleanup.policy=compact --dry-run")...)
+		return strings.Contains(stderr, "offline or starting")
+	})
+}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -57,21 +58,34 @@ func (c *Controller) planDefaultBackup(image *metadata.MetadataImage, t *metadat
 	switch {
 	case needsSegments(image, own) && (uploads || canTier(image)):
 		stored[tieringKey] = "true"
-	case uploads && c.remoteOnly(image, t) && !configs.DeletesOnDisable(own):
-		return nil, protocol.Errorf(protocol.InvalidConfig, "Topic %s has lost replicas, so some of its records are only "+
-			"in the bucket. This change gives those up, and needs remote.log.delete.on.disable=true.", t.Name)
+	case uploads && !configs.DeletesOnDisable(own):
+		if err := c.checkWhole(image, t); err != nil {
+			return nil, err
+		}
 	}
 	return configRecords(resource, t.Configs, stored), nil
 }
 
-// remoteOnly reports whether some records of a topic with the default backup are only in the bucket.
-func (c *Controller) remoteOnly(image *metadata.MetadataImage, t *metadata.Topic) bool {
-	for _, r := range c.storeReports(image) { // a single node sends no heartbeats for noteRemoteOnly
-		if r != nil && slices.Contains(r.RemoteOnly, t.ID) {
-			return true
-		}
+// checkWhole fails unless the disks are known to have all records of a topic with the default backup. Those in the bucket go when
+// the uploads end.
+func (c *Controller) checkWhole(image *metadata.MetadataImage, t *metadata.Topic) *protocol.Error {
+	const consent = "This change gives those up, and needs remote.log.delete.on.disable=true"
+	reports, lost, unknown := c.storeReports(image), image.RemoteOnly(t), false
+	for i, p := range t.Partitions {
+		r := cmp.Or(reports[p.Leader], &metadata.StoreReport{})
+		lost = lost || slices.Contains(r.RemoteOnly, t.ID) // a single node sends no heartbeats for noteRemoteOnly
+		lost = lost || image.UncleanSince(metadata.PartitionID{TopicID: t.ID, Index: int32(i)}, -1)
+		unknown = unknown || p.LeaderEpoch > c.cfg.FirstLeaderEpoch && !r.RemoteOnlyKnown
 	}
-	return image.RemoteOnly(t)
+	switch {
+	case lost:
+		return protocol.Errorf(protocol.InvalidConfig, "Topic %s has lost replicas, so some of its records may be only in the bucket. %s.",
+			t.Name, consent)
+	case unknown:
+		return protocol.Errorf(protocol.InvalidConfig, "A leader of topic %s is offline or starting, so some of its records may be only "+
+			"in the bucket. %s. Or try again when the cluster is healthy.", t.Name, consent)
+	}
+	return nil
 }
 
 // noteRemoteOnly keeps what a broker has reported, for the time when it is down.
