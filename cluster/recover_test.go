@@ -356,6 +356,7 @@ func TestRecoverOnNonVoter(t *testing.T) {
 		voters = append(voters, fmt.Sprintf("%d@%s:%d", v.ID, v.Host, v.Port))
 	}
 	c.setAll("controller.quorum.voters", strings.Join(voters[:3], ","), "controller.quorum.bootstrap.servers", strings.Join(addresses, ","))
+	c.setAll("min.insync.replicas", "1") // one replica may be all that survives
 	c.set(4, "controller.quorum.voters", "")
 	c.start(1, 2, 3)
 	c.start(4)

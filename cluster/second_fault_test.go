@@ -53,7 +53,7 @@ func expectLogEnd(t *testing.T, b *Broker, want int64) {
 // withUncleanElections starts a dedicated controller and brokers, and creates "t" on the brokers replicas.
 func withUncleanElections(t *testing.T, brokers int, replicas ...int32) (*restartable, *kgo.Client) {
 	c := newRestartable(t, "PLAINTEXT", append([]string{"controller"}, slices.Repeat([]string{"broker"}, brokers)...),
-		"unclean.leader.election.enable", "true", "balancer.enable", "false", "auto.leader.rebalance.enable", "false",
+		"min.insync.replicas", "1", "unclean.leader.election.enable", "true", "balancer.enable", "false", "auto.leader.rebalance.enable", "false",
 		"broker.heartbeat.interval.ms", "100", "replica.fetch.max.bytes", "1000")
 	c.start([]int{1, 2, 3, 4}[:brokers+1]...)
 	awaitMetadata(t, c.nodes)

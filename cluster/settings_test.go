@@ -387,7 +387,7 @@ func TestAuditLogMaxBytes(t *testing.T) {
 func TestAutoCreationUsesBrokerDefaults(t *testing.T) {
 	t.Parallel()
 	asController, asBroker := dedicatedSettings(t)
-	startNode(t, 1, append(asController, "num.partitions", "2")...)
+	startNode(t, 1, append(asController, "num.partitions", "2", "default.replication.factor", "1")...)
 	plain, _ := startNode(t, 2, asBroker...)
 	own, _ := startNode(t, 3, append(asBroker, "num.partitions", "3", "default.replication.factor", "2")...)
 	for b, want := range map[*Broker]string{plain: "2 x 1", own: "3 x 2"} {

@@ -18,7 +18,7 @@ func TestBalance(t *testing.T) {
 	set := configs.FlagSetting
 	c := startCluster(t, set("balancer.enable", "false"), set("auto.leader.rebalance.enable", "false"), set("balancer.delay.ms", "1000"),
 		set("balancer.heal.delay.ms", "0"), set("balancer.max.moves.per.broker", "1"), set("balancer.max.disk.percent", "100"))
-	c.run(exitOK, words("topic create t -p 2")...)
+	c.run(exitOK, words("topic create t -p 2 -r 1")...)
 	c.run(exitOK, words("topic create pinned -p 2")...)
 	c.run(exitOK, "produce", "t", "--file", c.file("1\n2\n3\n"))
 	var pin kadm.AlterPartitionAssignmentsReq
@@ -74,7 +74,7 @@ func TestBalance(t *testing.T) {
 func TestReassignPinsTheWholePlan(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, configs.FlagSetting("balancer.enable", "false"))
-	c.run(exitOK, words("topic create t -p 2")...)
+	c.run(exitOK, words("topic create t -p 2 -r 1")...)
 	c.start(2, "broker")
 	c.run(exitOK, words("partition reassign t --to 1")...)
 	c.says("t: 2 partitions\n", words("cluster balance --dry-run")...)

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"kserver/client"
+	"kserver/cluster/configs"
 )
 
 // A second broker joins a single node. The commands warn about partitions with one replica until topic
 // alter adds more.
 func TestAlterReplicas(t *testing.T) {
 	t.Parallel()
-	u := startCluster(t)
+	u := startCluster(t, configs.FlagSetting("default.replication.factor", "1"))
 	_, address, _ := strings.Cut(u.environ[0], "=")
 	says := func(want bool, text string, args ...string) {
 		t.Helper()

@@ -43,6 +43,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 		image := plan.Image
 		outcomes = nil
 		var records, moveNotes []metadata.Record
+		var placed []*metadata.Topic // by hand, even if nothing moves
 		pinned, dirs := balancer.NewPinning(image), balancer.NewDirChooser(image, c.evidence.Usage())
 		guard := policy.NewGuard(image)
 		for i := range topics {
@@ -62,13 +63,15 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 					moveNotes = append(moveNotes, balancer.NoteReassignment(image, id, p.Replicas, topics[i].Rate, dirs)...)
 					if !topics[i].Unpinned {
 						pinned.Add(t, p.Index, p.Index+1)
+						placed = append(placed, t)
 					}
 				}
 				o.Partitions = append(o.Partitions, PartitionOutcome{p.Index, err})
 			}
 			outcomes = append(outcomes, o)
 		}
-		return slices.Concat(records, moveNotes, noteChosenFactor(image, records), c.balancer.TakeOverMoves(image, records), pinned.Records())
+		chosen := noteChosenFactor(image, records, slices.Compact(placed))
+		return slices.Concat(records, moveNotes, chosen, c.balancer.TakeOverMoves(image, records), pinned.Records())
 	}
 	c.executeOperation(timeout, &operation{plan: plan, elects: true}, func(err error) {
 		if err != nil {

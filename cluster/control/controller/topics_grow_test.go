@@ -205,6 +205,11 @@ func TestChosenFactorDoesNotGrow(t *testing.T) {
 	g.apply(g.broker(2, "b"), g.broker(3, "c"))
 	g.expect(1, 1, "")
 
+	g = newGrowingDefault(t, -1, 0)
+	g.reassign([]int32{1}) // where it is
+	g.apply(g.broker(2, "b"))
+	g.expect(1, 1, "")
+
 	for _, chosen := range [][]int32{nil, {1}} { // a cancellation, and fewer replicas
 		g = newGrowingDefault(t, -1, 0)
 		g.apply(g.broker(2, "b"))

@@ -43,11 +43,16 @@ func (c *Controller) noteGrowing(image *metadata.MetadataImage, asked *Creatable
 
 func declinedNote(broker int32) string { return noteDeclined + strconv.Itoa(int(broker)) }
 
-// noteChosenFactor returns the notes to write together with an operator's reassignments. An ordinary topic whose
-// replication factor they change stops growing. If they remove replicas from an internal topic, or cancel the addition
-// of replicas, the topic later gets replicas only on brokers that join afterwards. This keeps a drained broker empty.
-func noteChosenFactor(image *metadata.MetadataImage, changes []metadata.Record) (records []metadata.Record) {
+// noteChosenFactor returns the notes to write together with an operator's reassignments. An ordinary topic stops growing if
+// it is placed by hand, or they change its replication factor. If they remove replicas from an internal topic, or cancel the
+// addition of replicas, the topic later gets replicas only on brokers that join afterwards. This keeps a drained broker empty.
+func noteChosenFactor(image *metadata.MetadataImage, changes []metadata.Record, placed []*metadata.Topic) (records []metadata.Record) {
 	noted := map[metadata.UUID]bool{}
+	for _, t := range placed {
+		if notes := image.TopicNotes(t); notes.Has(noteGrows) {
+			noted[t.ID], records = true, append(records, notes.Set(noteGrows, "1"))
+		}
+	}
 	for _, r := range changes {
 		change := r.(*metadata.PartitionChangeRecord)
 		t, _ := image.TopicByID(change.TopicID)
