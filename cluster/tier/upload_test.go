@@ -37,7 +37,8 @@ func TestLocalRecordsStayUntilTheyAreUploaded(t *testing.T) {
 	expect(w, "local start", b.log().LocalLogStartOffset(), 6)
 	expect(w, "log start", b.log().LogStartOffset(), 0)
 	status, _ = b.Status(first)
-	expect(w, "status", status, Status{TopicPartition: status.TopicPartition, Known: true, RemoteBytes: 6 * batchBytes, RemoteSegments: 3})
+	expect(w, "status", status,
+		Status{TopicPartition: status.TopicPartition, Known: true, RemoteBytes: 6 * batchBytes, RemoteSegments: 3, RemoteOnly: true})
 }
 
 // Each call of a history with uploads and retention fails in each way. A late write arrives at once, or at the end.
