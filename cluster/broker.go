@@ -220,13 +220,16 @@ func (b *Broker) Backend() (name, reason string) {
 	return b.front.Backend()
 }
 
-// Stop shuts down gracefully. It hands leadership over to other nodes, stops accepting connections,
+// Stop shuts down gracefully. It uploads records that were just deleted, hands leadership over to other nodes, stops accepting connections,
 // completes requests in flight until ctx ends, and closes the logs cleanly. After ctx has ended, it does not wait for a hung disk.
 func (b *Broker) Stop(ctx context.Context) error {
 	defer context.AfterFunc(ctx, b.logs.AbandonHungDirs)()
 	var errs []error
 	b.unwatch()
 	b.readiness.phase.Store(stopping)
+	if b.tier != nil {
+		b.tier.AwaitRescues(ctx)
+	}
 	b.leave(ctx)
 	b.groups.Close()
 	b.replicas.AbandonFollowers()

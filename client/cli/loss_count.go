@@ -27,7 +27,8 @@ func (cc *clusterClient) countLosses(ctx context.Context, limits retention.Limit
 		losses = append(losses, c.count(t, sizes, limits.Removes())...)
 	}
 	for i := range losses {
-		losses[i].EndsTiering = !limits.Tiered || limits.CompactionLagMs != retention.Unlimited
+		losses[i].EndsTiering = !limits.Tiered
+		losses[i].Compacts = min(limits.CompactionLagMs, limits.TombstoneMs) != retention.Unlimited
 	}
 	return losses
 }

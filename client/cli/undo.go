@@ -22,7 +22,6 @@ type backups struct {
 	// kept has the topics whose records reach the bucket. unknown is true if there may be others.
 	kept    []string
 	unknown bool
-	tiered  []string // those of kept whose segments reach it
 }
 
 // maxBackupChecks bounds the topics whose settings backups reads.
@@ -47,9 +46,6 @@ func (cc *clusterClient) backups(topics ...string) (b backups) {
 		if b.unknown = b.unknown || err != nil; tiered || strings.Contains(values[retention.Policy], "compact") {
 			b.kept = append(b.kept, topic)
 		}
-		if tiered {
-			b.tiered = append(b.tiered, topic)
-		}
 	}
 	return b
 }
@@ -72,9 +68,14 @@ func (b backups) afterTrim(loss command.Loss, bySettings bool) string {
 	atPoint := "--at " + operations.PointTime(b.point.Taken)
 	how := atPoint + " at once, before the next recovery point"
 	switch keepsDeleted := b.point.KeepsDeleted && kept > age; {
-	case keepsDeleted && slices.Contains(b.tiered, loss.Topic) && !loss.EndsTiering:
-		return fmt.Sprintf("The backup keeps the deleted records. To get them back, run kserver restore topic %s --as NAME %s. "+
+	case keepsDeleted && !loss.EndsTiering:
+		undo := fmt.Sprintf("The backup keeps the deleted records. To get them back, run kserver restore topic %s --as NAME %s. "+
 			"If a deleted topic had that name, give this topic's id instead.", loss.Topic, before)
+		if loss.Compacts && !b.point.Taken.IsZero() {
+			undo += fmt.Sprintf(" Run it while the topic is still compacted. Afterwards, only the records up to %v ago come back, with %s.",
+				age.Round(time.Second), atPoint)
+		}
+		return undo
 	case b.point.Taken.IsZero():
 		return ""
 	case keepsDeleted && bySettings:

@@ -18,8 +18,10 @@ type Loss struct {
 	Cause string `json:"cause"`
 	// OfBackup is set, without a Topic, for a loss of what the bucket keeps to undo mistakes.
 	OfBackup bool `json:"of_backup,omitempty"`
-	// EndsTiering is set if the topic's segments will not be uploaded, as after a change to compaction.
+	// EndsTiering is set if the topic gives up the records that only the bucket has.
 	EndsTiering bool `json:"-"`
+	// Compacts is set if compaction removes some of the records.
+	Compacts bool `json:"-"`
 }
 
 // Precision says how well a Loss is known.

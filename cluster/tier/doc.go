@@ -16,6 +16,7 @@
 //	          sweep.go      delete the objects that the manifest does not name
 //	follower  follower.go   read the manifest, and tell the log what it may delete
 //	compacted snapshot.go   write the parts of a pinned log that differ, then the head
+//	          rescue.go     pin the log before a deletion passes its snapshot, or it is compacted more
 //	deleted   deletion.go   pin what the store lacks before the log is deleted, upload it, and leave a note
 //	broker    point_take.go lead all brokers through the rounds of a recovery point
 //	          point_cut.go  hold and pin the partitions in those rounds
@@ -61,7 +62,7 @@
 //   - An object is deleted only after a manifest without it was written, and no recovery point needs it.
 //   - The manifest notes the offsets that the log start passes, and their segments stay until that note
 //     is older than remote.log.backup.retention.ms. So undoing a deletion needs no recovery point. Records that the
-//     store lacks are uploaded first.
+//     store lacks are uploaded first. The head of a snapshot likewise keeps the parts with those offsets (backup/removed.go).
 //   - Records leave the bucket only by retention, by a deletion that the metadata or an operator confirms,
 //     after an unclean election, or after a claim of the bucket. In any other case, a leader whose log
 //     lacks uploaded records stops uploading.

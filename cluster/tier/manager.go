@@ -147,7 +147,8 @@ func (m *Manager) Apply(t *metadata.Topic, s Settings) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopDeletions(t.ID) // the topic has been restored
-	m.noteLimits(t.ID, s.Limits)
+	lowered := m.noteLimits(t.ID, s.Limits)
+	compactsMore := min(lowered.CompactionLagMs, lowered.TombstoneMs) != retention.Unlimited
 	for i := range t.Partitions {
 		var r *replica.Partition
 		if hosted != nil && i < len(hosted.Partitions) {
@@ -155,6 +156,9 @@ func (m *Manager) Apply(t *metadata.Topic, s Settings) {
 		}
 		id := manifest.Partition{TopicID: t.ID, Index: int32(i)}
 		m.assignSnapshots(id, r, s)
+		if snapshots := m.snapshotters[id]; snapshots != nil && compactsMore {
+			snapshots.beforeCompaction()
+		}
 		m.assign(id, r, s)
 	}
 }

@@ -32,7 +32,7 @@ type cut struct {
 
 // share is a partition's part of a cut.
 type share struct {
-	// task uploads pinned. Both are nil for __transaction_state, and task is nil for a snapshot outside of a cut.
+	// task uploads pinned. Both are nil for __transaction_state, and task is nil for an overdue snapshot.
 	task     *task
 	pinned   *engine.Pinned
 	pinnedAt time.Time
@@ -40,6 +40,8 @@ type share struct {
 	target    *operations.Mark
 	inherited bool
 	outcome   atomic.Pointer[outcome] // nil until the share is settled
+	// rescue is set for a snapshot that is taken for one, outside of a cut.
+	rescue *rescue
 }
 
 // outcome is what a partition contributes to a point, unless failure says why it cannot.
@@ -54,6 +56,9 @@ var (
 	deletedEarly  = outcome{failure: "records were deleted before their upload"}
 	uploadFails   = outcome{failure: "its upload keeps failing"}
 )
+
+// keeps reports whether the snapshot of the share is to stay as a whole.
+func (s *share) keeps() bool { return s.rescue != nil && s.rescue.keep }
 
 // settle sets the outcome, unless the share is nil or has one.
 func (s *share) settle(o outcome) {

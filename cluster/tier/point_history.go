@@ -44,15 +44,19 @@ func (p *points) anyBroker(f func(*metadata.Broker) bool) bool {
 	return slices.ContainsFunc(p.m.cfg.Image().Brokers(), f)
 }
 
-// noteLimits watches what the settings of a topic keep. Deleted segments stay by themselves, but what a snapshot loses stays only
-// in the last point before the change. Manager.mu is held.
-func (m *Manager) noteLimits(topic metadata.UUID, after retention.Limits) {
+// noteLimits watches what the settings of a topic keep, so that the last point before a snapshot keeps less is not thinned out.
+// It returns the limits that the change has lowered. Manager.mu is held.
+func (m *Manager) noteLimits(topic metadata.UUID, after retention.Limits) retention.Limits {
 	before, known := m.limits[topic]
-	lowers := known && !after.Tiered && retention.Lowered(before, after) != retention.All
-	if lowers || len(m.limits) == 0 { // the first metadata does not show the changes before the start
+	lowered := retention.All
+	if known && !after.Tiered {
+		lowered = retention.Lowered(before, after)
+	}
+	if lowered != retention.All || len(m.limits) == 0 { // the first metadata does not show the changes before the start
 		m.points.lowered.Store(m.cfg.LatestImage().Version)
 	}
 	m.limits[topic] = after
+	return lowered
 }
 
 // publish makes the pending point the safe one, and thins out the history.

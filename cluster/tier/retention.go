@@ -74,26 +74,27 @@ func (l *leader) deletedBelow(m *manifest.Manifest, start int64) []manifest.Dele
 
 // unexpired returns the deletions whose records stay in the store.
 func (l *leader) unexpired(deleted []manifest.Deletion) []manifest.Deletion {
-	if len(deleted) == 0 {
-		return nil
+	if i := slices.IndexFunc(deleted, func(d manifest.Deletion) bool { return l.keepsDeleted(time.UnixMilli(d.At)) }); i >= 0 {
+		return deleted[i:]
 	}
-	retention, copying, knownAt := l.m.points.retentionFor(l.task)
+	return nil
+}
+
+// keepsDeleted reports whether the records that were deleted at a time stay in the store.
+func (t *task) keepsDeleted(at time.Time) bool {
+	retention, copying, knownAt := t.m.points.retentionFor(t)
 	known := !knownAt.IsZero()
 	switch {
 	case known && retention == 0: // this also erases what a clock that was ahead has dated
-		return nil
+		return false
 	case !known || copying:
-		return deleted
+		return true
 	}
 	if planted.Is(planted.DeletedTooEarly) {
 		retention /= 4
 	}
-	asOf := l.earliest().Add(knownAt.Sub(l.now())) // a copy may have begun since the points were read
-	young := func(d manifest.Deletion) bool { return asOf.Sub(time.UnixMilli(d.At)) < retention }
-	if i := slices.IndexFunc(deleted, young); i >= 0 {
-		return deleted[i:]
-	}
-	return nil
+	asOf := t.earliest().Add(knownAt.Sub(t.now())) // a copy may have begun since the points were read
+	return asOf.Sub(at) < retention
 }
 
 // deleteDropped deletes the dropped segments that have expired and that no recovery point needs, together with other objects.

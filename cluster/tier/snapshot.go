@@ -35,7 +35,7 @@ func (m *Manager) assignSnapshots(id manifest.Partition, r *replica.Partition, s
 		if needed && s.replica == r && s.inEpoch() {
 			return
 		}
-		if s.finishes() && !s.hasRole() {
+		if s.finishes() && !s.hasRole() && m.ctx.Err() == nil {
 			s.wake() // it stops by itself
 		} else {
 			s.stop()
@@ -45,6 +45,7 @@ func (m *Manager) assignSnapshots(id manifest.Partition, r *replica.Partition, s
 	if needed {
 		s := newSnapshotter(m.newTask(&partition{id: id}, r, settings))
 		m.snapshotters[id] = s
+		s.log.BeforeDeletion(s.beforeDeletion)
 		s.start(s.step, m.PollInterval())
 	}
 }
@@ -59,10 +60,14 @@ func newSnapshotter(t *task) *snapshotter {
 	due := t.now().Add(interval - t.now().Sub(t.m.started)%interval)
 	s := &snapshotter{task: t, interval: interval, due: due, writer: backup.Snapshotter{
 		Store: cfg.Store, Log: t.log, Partition: t.p.id, LeaderEpoch: t.epoch, MayGiveUp: t.mayGiveUp, Grace: cfg.Grace, Needed: t.needed,
-		Majority: cfg.Majority,
+		KeepsDeleted: t.keepsDeleted, Majority: cfg.Majority,
 	}}
 	s.complete.Store(t.now().UnixNano())
-	t.release = s.unpin
+	releaseTask := t.release
+	t.release = func() {
+		s.unpin()
+		releaseTask()
+	}
 	return s
 }
 
@@ -99,7 +104,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 			return 0, nil
 		case s.log.HighWatermark() < pinned.End:
 			return s.retryDelay(s.writing), nil
-		case !s.writer.Outdated(pinned, s.generation, now):
+		case !s.writing.keeps() && !s.writer.Outdated(pinned, s.generation, now):
 			s.finish(s.writer.Mark())
 			return 0, nil
 		}
@@ -108,7 +113,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 	if err == nil {
 		delay, err = s.advance()
 	}
-	if err != nil && (!s.begun && s.writing.task == nil || s.backoff.AtMax()) { // a pin takes disk space
+	if err != nil && s.writing.rescue == nil && (!s.begun && s.writing.task == nil || s.backoff.AtMax()) { // a pin takes disk space
 		s.writing.settle(uploadFails)
 	}
 	if delay == never {
@@ -117,17 +122,18 @@ func (s *snapshotter) step() (time.Duration, error) {
 	return min(delay, s.m.PollInterval()), err
 }
 
-// next returns the content of the next snapshot, or nil. Snapshots are taken for recovery points, and without one only
+// next returns the content of the next snapshot, or nil. Snapshots are taken for recovery points and rescues, and otherwise only
 // when they are overdue.
 func (s *snapshotter) next() *share {
 	// Below a stale high watermark, compaction may have dropped records in favour of later ones.
-	if s.now().Before(s.due) || s.log.HighWatermark() == 0 || s.replica.HighWatermarkStale() || s.m.points.awaitsPredecessor(s.task) {
-		return s.unsettled()
+	unfit := !s.hasRole() || s.log.HighWatermark() == 0 || s.replica.HighWatermarkStale()
+	if s.now().Before(s.due) || unfit || s.m.points.awaitsPredecessor(s.task) {
+		return s.owed()
 	}
 	own := &share{pinned: engine.UploadsOf(s.log).PinCommitted(), pinnedAt: s.now()}
-	if cut := s.unsettled(); cut != nil { // it may end earlier, and so must come first
+	if owed := s.owed(); owed != nil { // it may end earlier, and so must come first
 		own.pinned.Release()
-		return cut
+		return owed
 	}
 	return own
 }
@@ -181,7 +187,7 @@ func (s *snapshotter) advance() (time.Duration, error) {
 	if s.writing.result() != nil { // the pin has ended during the last read
 		return 0, nil
 	}
-	committed, err := s.writer.Commit()
+	committed, err := s.writer.Commit(s.writing.keeps())
 	if errors.Is(err, objstore.ErrConflict) {
 		s.begun = false
 	}

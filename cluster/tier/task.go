@@ -180,8 +180,8 @@ func (t *task) inEpoch() bool {
 // hasRole reports whether the replica is in the task's epoch, and has not been deleted.
 func (t *task) hasRole() bool { return t.inEpoch() && t.log.Err() == nil }
 
-// finishes reports whether the task owes a recovery point a snapshot, which it completes even after its epoch.
-func (t *task) finishes() bool { return !t.enabled && t.unsettled() != nil }
+// finishes reports whether the task owes a snapshot to a recovery point or a rescue, which it completes even after its epoch.
+func (t *task) finishes() bool { return !t.enabled && (t.unsettled() != nil || t.firstRescue() != nil) }
 
 // current reports whether the task may still act. If so, all that it has read from the log was read in
 // its epoch, or from a pin of that epoch.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
 	"kserver/internal/retention"
@@ -244,4 +245,100 @@ func TestBackupLeavesRollsAndRetentionToTheLog(t *testing.T) {
 	expect(w, "the segments and the start", [2]int64{int64(len(b.log().Segments())), b.log().LogStartOffset()}, [2]int64{1, 0})
 	w.run(100 * interval)
 	expect(w, "the start in the store", w.manifest().Start, 10)
+}
+
+// changelog is a compacted topic whose records are deleted too.
+type changelog struct {
+	*historyWorld
+	table *replica.Partition
+}
+
+var changelogID = metadata.UUID{2}
+
+func newChangelog(t *testing.T) changelog {
+	c := newHistoryWorld(t, time.Hour)
+	return changelog{c, c.host(c.taker, "table", changelogID, 0, c.other)}
+}
+
+func (c changelog) add(records int) {
+	for range records {
+		c.write(c.table, 0, []byte("key"), []byte("value"))
+	}
+}
+
+func (c changelog) deleteBefore(offset int64) { c.must(c.table.Log().SetLogStartOffset(offset)) }
+
+// expectCopy checks the offsets of a copy, and how many it says are missing.
+func (c changelog) expectCopy(want string, missing int64) {
+	c.Helper()
+	a, err := backup.LoadSnapshot(c.Context(), c.store, c.copyOf(changelogID, nil))
+	c.must(err)
+	var offsets []int64
+	c.must(a.Read(c.Context(), c.store, 0, func(b recordbatch.Batch) error {
+		offsets = append(offsets, b.BaseOffset())
+		return nil
+	}))
+	expect(c.world, "the offsets of the copy", fmt.Sprint(offsets), want)
+	stored, err := (&backup.Copy{Source: changelogID}).Stored(c.Context(), c.store, 0)
+	c.must(err)
+	expect(c.world, "the missing offsets", stored.Gaps+stored.Missed, missing)
+}
+
+func TestSnapshotsKeepDeletedRecordsForTheRetention(t *testing.T) {
+	c := newChangelog(t)
+	c.add(2)
+	c.work(2 * snapshotInterval)
+	c.store.SetOutage(errors.New("down"))
+	for _, start := range []int64{3, 6, 7} {
+		c.add(2)
+		c.deleteBefore(start)
+	}
+	c.run(backup.DeletionTimeout / 2)
+	c.store.SetOutage(nil)
+	c.work(50 * time.Minute)
+	c.expectCopy("[0 1 2 3 4 5 6 7]", 0)
+	c.work(15 * time.Minute)
+	c.expectCopy("[7]", 0)
+}
+
+func TestOrdinaryRetentionTakesNoSnapshot(t *testing.T) {
+	c := newChangelog(t)
+	c.add(5)
+	c.work(2 * snapshotInterval)
+	before := c.snapshot(changelogID).Sequence
+	for start := range int64(5) {
+		c.add(1)
+		c.deleteBefore(start + 1)
+		c.run(0)
+	}
+	expect(c.world, "the snapshot", c.snapshot(changelogID).Sequence, before)
+	c.work(2 * snapshotInterval)
+	c.expectCopy("[0 1 2 3 4 5 6 7 8 9]", 0)
+}
+
+func TestFormerLeaderUploadsTheDeletedRecordsOfASnapshot(t *testing.T) {
+	c := newChangelog(t)
+	c.add(2)
+	c.work(2 * snapshotInterval)
+	c.add(2)
+	c.deleteBefore(4)
+	c.host(c.taker, "table", changelogID, 1)
+	c.work(2 * snapshotInterval)
+	c.expectCopy("[0 1 2 3]", 0)
+}
+
+// The marker of the transaction at offset 1 may have been in the gap, so a later one must not decide it.
+func TestCopyOfSnapshotsCountsItsGaps(t *testing.T) {
+	c := newChangelog(t)
+	c.table.Log().BeforeDeletion(func(int64) {}) // as if the leader crashed
+	c.add(1)
+	c.write(c.table, 7, []byte("key"), []byte("open"))
+	c.work(2 * snapshotInterval)
+	c.add(2)
+	c.deleteBefore(4)
+	c.work(2 * snapshotInterval)
+	c.expectCopy("[0 1]", 2)
+	c.add(1)
+	c.work(2 * snapshotInterval)
+	c.expectCopy("[0 4]", 2)
 }

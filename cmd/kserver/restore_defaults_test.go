@@ -60,7 +60,7 @@ func TestNewTopicsAreBackedUp(t *testing.T) {
 	u.run(exitOK, words("topic alter stream -c cleanup.policy=delete")...)
 	produce(50, 100)
 	u.says("Restored.", words(uncompacted)...)
-	u.prints(numbered(0, 50), words("consume uncompacted --exit-at-end")...)
+	u.prints(numbered(0, 100), words("consume uncompacted --exit-at-end")...)
 	u.awaitReported()
 	u.lose(node)
 
@@ -125,33 +125,112 @@ func (u *bucketUser) hasLocal(node *process, topic string) bool {
 	return (&bucketUser{dir: node.dir}).has(topic+"-0/00000000000000000000.log", "")
 }
 
-// The second half of the records is deleted long before the next recovery point.
+// betweenPoints starts a node whose topic orders has 200 records of one key. The recovery point has 100, and the next is far away.
+func (u *bucketUser) betweenPoints(create string) *process {
+	node := u.startOne(words("--log.retention.check.interval.ms 50 --override log.initial.task.delay.ms=0 --log.cleaner.backoff.ms 50")...)
+	u.run(exitOK, words("topic create orders "+create)...)
+	u.run(exitOK, "produce", "orders", "--key", "k", "--file", u.file(numbered(0, 100)))
+	u.awaitStored("orders", 100)
+	u.awaitReported()
+	node.kill()
+	u.ageHeartbeat()
+	node.args = append(node.args, words("--remote.log.backup.interval.ms 3600000 --remote.log.upload.max.delay.ms 3600000")...)
+	startAll(node)
+	u.run(exitOK, "produce", "orders", "--key", "k", "--file", u.file(numbered(100, 200)))
+	u.awaitOutput(" old", "cluster", "health")
+	return node
+}
+
+const windowed = "-c cleanup.policy=compact,delete"
+
 func TestUndoBetweenRecoveryPoints(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ create, mistake string }{
-		"trim":                   {"", "topic delete-records orders --before 200"},
-		"retention":              {"", "topic alter orders -c retention.ms=1"},
-		"trim of a tiered topic": {"-c remote.storage.enable=true", "topic delete-records orders --before 200"},
-		"size of a tiered topic": {"-c remote.storage.enable=true", "topic alter orders -c retention.bytes=0"},
+		"trim":                     {"", "topic delete-records orders --before 200"},
+		"retention":                {"", "topic alter orders -c retention.ms=1"},
+		"trim of a tiered topic":   {"-c remote.storage.enable=true", "topic delete-records orders --before 200"},
+		"size of a tiered topic":   {"-c remote.storage.enable=true", "topic alter orders -c retention.bytes=0"},
+		"trim of a changelog":      {windowed, "topic delete-records orders --before 200"},
+		"retention of a changelog": {windowed, "topic alter orders -c retention.ms=1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			u := newBucketUser(t)
-			node := u.startOne(words("--log.retention.check.interval.ms 50 --override log.initial.task.delay.ms=0")...)
-			u.run(exitOK, words("topic create orders "+c.create)...)
-			u.run(exitOK, "produce", "orders", "--file", u.file(numbered(0, 100)))
-			u.awaitStored("orders", 100)
-			node.kill()
-			u.ageHeartbeat()
-			node.args = append(node.args, words("--remote.log.backup.interval.ms 3600000 --remote.log.upload.max.delay.ms 3600000")...)
-			startAll(node)
-			u.run(exitOK, "produce", "orders", "--file", u.file(numbered(100, 200)))
-			u.awaitOutput(" old", "cluster", "health")
-
+			node := u.betweenPoints(c.create)
 			undo := u.wayBack(c.mistake, "saved")
 			u.awaitStart(kadm.NewClient(u.client(node)), "orders", 200)
 			u.says("Restored.", words(undo)...)
 			u.prints(numbered(0, 200), words("consume saved --exit-at-end")...)
+		})
+	}
+}
+
+func TestUndoOfCompactionBetweenRecoveryPoints(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ create, mistake string }{
+		"policy": {"", "cleanup.policy=compact"},
+		"lag":    {"-c cleanup.policy=compact -c min.compaction.lag.ms=3600000", "min.compaction.lag.ms=0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			u := newBucketUser(t)
+			u.betweenPoints(c.create)
+			undo := u.wayBack("topic alter orders -c max.compaction.lag.ms=1 -c "+c.mistake, "saved")
+			u.await("the compaction", func() bool {
+				stdout, _ := u.run(exitOK, words("consume orders --exit-at-end")...)
+				return stdout == "199\n"
+			})
+			u.awaitOutput(" 200 ", words(undo+" --dry-run")...)
+			u.says("Restored.", words(undo)...)
+			u.prints(numbered(0, 200), words("consume saved --exit-at-end")...)
+		})
+	}
+}
+
+func TestCopyAfterCompactionNamesAnEarlierPoint(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	u.startOne()
+	u.run(exitOK, words("topic create orders")...)
+	u.run(exitOK, words("produce orders --key k --value a")...)
+	u.awaitReported()
+	undo := u.wayBack("topic alter orders -c cleanup.policy=compact", "saved")
+	u.awaitReported()
+	u.run(exitOK, words("topic alter orders -c cleanup.policy=delete")...)
+	u.awaitReported()
+	u.contains(exitOK, undo, "lacks what was removed while the topic was compacted")
+}
+
+// The quota delays the upload of the deleted records by some seconds.
+func TestUndoAfterARestart(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		create, outcome string
+		clean           bool
+		records         int
+	}{
+		"clean":              {"", "Restored.", true, 200},
+		"clean of changelog": {windowed, "Restored.", true, 200},
+		"crash":              {"", "Restored with gaps.", false, 100},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const quota = "broker default remote.log.manager.copy.max.bytes.per.second"
+			u := newBucketUser(t)
+			node := u.betweenPoints(c.create)
+			u.run(exitOK, words("config set "+quota+"="+map[bool]string{true: "400", false: "1"}[c.clean])...)
+			undo := u.wayBack("topic delete-records orders --before 200", "saved")
+			if c.clean {
+				u.must(node.running.Terminate(time.Minute))
+			} else {
+				node.kill()
+			}
+			u.ageHeartbeat()
+			node.args = append(node.args, words("--remote.log.backup.interval.ms 100")...)
+			startAll(node)
+			u.run(exitOK, words("config unset "+quota)...)
+			u.says(c.outcome, words(undo)...)
+			u.prints(numbered(0, c.records), words("consume saved --exit-at-end")...)
 		})
 	}
 }

@@ -72,6 +72,8 @@ type Version struct {
 	Content  int64  `json:"content,omitempty"`
 	// KeepUntil is the end of the grace period of a version that has records which the log lacks, or zero.
 	KeepUntil time.Time `json:"keepUntil,omitzero"`
+	// Removed is nil for a version that is a whole former head.
+	Removed *Removed `json:"removed,omitempty"`
 }
 
 // versions returns the earlier versions, and then the current one.
@@ -92,7 +94,8 @@ func contentOf(parts []Part) int64 {
 func (a *Archive) At(mark operations.Mark) (*Archive, error) {
 	then := *a
 	then.Start, then.End, then.LastEpoch, then.Content, then.Parts = mark.Start, mark.End, &mark.LastEpoch, mark.Snapshot, nil
-	if then.Earlier = a.versions(); mark.Snapshot == 0 {
+	then.Earlier = withoutRemovedAfter(a.versions(), mark.End)
+	if mark.Snapshot == 0 {
 		return &then, nil
 	}
 	for _, v := range slices.Backward(then.Earlier) {

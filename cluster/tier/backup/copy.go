@@ -64,6 +64,9 @@ func (c *Copy) load(ctx context.Context, store objstore.Store, index int32) (*co
 		return nil, nil, err
 	}
 	if s := source.stored(); s == nil || s.Snapshot {
+		if c.joins(s) {
+			source.archive.withRemoved(s)
+		}
 		return source, s, nil
 	}
 	all, gaps, err := source.manifest.Undeleted(ctx, store)
@@ -78,6 +81,9 @@ func (c *Copy) load(ctx context.Context, store objstore.Store, index int32) (*co
 	stored.Gaps = gaps
 	return source, stored, nil
 }
+
+// joins reports whether the copy of a partition consists of several snapshots. That of a point is exactly its snapshot.
+func (c *Copy) joins(s *Stored) bool { return s != nil && s.HasRemoved && c.Point == nil }
 
 // WritePartition copies the objects of a partition that an earlier attempt has not copied. The manifest or the head comes
 // last, and never replaces one: that may be a leader's.
@@ -96,6 +102,8 @@ func (c *Copy) writePartition(ctx context.Context, store objstore.Store, index i
 	source, stored, err := c.load(ctx, store, index)
 	switch {
 	case err != nil || stored == nil:
+	case c.joins(stored):
+		err = c.writePieces(ctx, store, source.archive, stored, to)
 	case stored.Snapshot:
 		err = c.writeSnapshot(ctx, store, source.archive, to)
 	default:

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"time"
+
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
@@ -28,6 +30,7 @@ func (b *broker) snapshotAll() {
 			b.snapshotters[l] = &Snapshotter{
 				Store: b.store, Log: p.Log(), Partition: manifest.Partition{TopicID: t.ID}, LeaderEpoch: l.epoch,
 				MayGiveUp: func(int64, int32) bool { return false }, Needed: func(int64) bool { return false },
+				KeepsDeleted: func(time.Time) bool { return false },
 			}
 		}
 		b.service.failed("take a snapshot", b.snapshot(b.snapshotters[l]))
@@ -45,7 +48,7 @@ func (b *broker) snapshot(s *Snapshotter) error {
 		err = s.CopyPart(func(int) bool { return true })
 	}
 	if err == nil {
-		_, err = s.Commit()
+		_, err = s.Commit(false)
 	}
 	return err
 }

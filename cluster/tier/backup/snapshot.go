@@ -32,6 +32,8 @@ type Snapshotter struct {
 	Majority  *clock.Majority
 	// Needed reports whether a recovery point may name the version with an Archive.Content.
 	Needed func(content int64) bool
+	// KeepsDeleted reports whether records that were deleted at a time stay in the store.
+	KeepsDeleted func(at time.Time) bool
 
 	// last is the content of the last snapshot, and head its head.
 	last *engine.Pinned
@@ -94,6 +96,12 @@ func (s *Snapshotter) Begin(ctx context.Context, pinned *engine.Pinned, cluster 
 	next.Cluster, next.Topic, next.Generation, next.LeaderEpoch = cluster, s.Log.TopicPartition().Topic, generation, s.LeaderEpoch
 	if next.Earlier = old.versions(); givesUp {
 		next.Earlier[len(next.Earlier)-1].KeepUntil = s.Majority.Latest(now).Add(s.Grace()).UTC()
+	}
+	deleted := pinned.Start > old.Start && old.Sequence > 0
+	if givesUp {
+		next.Earlier = withoutRemovedAfter(next.Earlier, pinned.Start)
+	} else if deleted {
+		next.Earlier = append(next.Earlier, old.below(pinned.Start, s.Majority.Latest(now)))
 	}
 	if s.w != nil {
 		w.reuseUploads(s.w)
@@ -166,12 +174,18 @@ func (a *Archive) sameLastRecord(log *engine.Log) bool {
 	return err == nil && b.BaseOffset() >= a.End
 }
 
-// kept returns the versions that a head with the given content keeps: those that were given up, for the grace period, and those
-// of the recovery points.
+// kept returns the versions that a head with the given content keeps: those that were given up, for the grace period, those
+// of the recovery points, and those with removed records.
 func (s *Snapshotter) kept(versions []Version, content int64, now time.Time) (kept []Version) {
 	now = s.Majority.Earliest(now)
+	undoes := false // an older Removed version stays, so all later ones must
 	for _, v := range versions {
-		if now.Before(v.KeepUntil) || v.Sequence > 0 && v.Content != content && s.Needed(v.Content) {
+		if v.Removed != nil {
+			undoes = undoes || s.KeepsDeleted(v.Removed.At)
+		}
+		switch {
+		case v.Removed != nil && !undoes:
+		case v.Removed != nil, now.Before(v.KeepUntil), v.Sequence > 0 && v.Content != content && s.Needed(v.Content):
 			kept = append(kept, v)
 		}
 	}
@@ -225,10 +239,14 @@ func fillPart(part []byte, batches *io.SectionReader, next, end int64) ([]byte, 
 }
 
 // Commit replaces the head. It may succeed, and still return the error with which it failed to delete the old parts.
-// After objstore.ErrConflict the snapshot must begin again.
-func (s *Snapshotter) Commit() (committed bool, _ error) {
+// After objstore.ErrConflict the snapshot must begin again. With keep, all its records stay like deleted ones.
+func (s *Snapshotter) Commit(keep bool) (committed bool, _ error) {
 	next := &s.w.next
 	next.End, next.LastEpoch, next.Content = s.w.end, new(s.pinned.EpochBefore(s.w.end)), contentOf(next.Parts)
+	repeated := slices.ContainsFunc(next.Earlier, func(v Version) bool { return v.Sequence == next.Sequence })
+	if keep && !repeated {
+		next.Earlier = append(next.Earlier, next.below(next.End, s.Majority.Latest(next.Written)))
+	}
 	next.Earlier = s.kept(next.Earlier, next.Content, next.Written)
 	written, err := s.w.commit()
 	if written == nil {

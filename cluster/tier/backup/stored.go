@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"kserver/cluster/metadata"
@@ -27,15 +28,21 @@ type Stored struct {
 	Topic       string `json:"-"` // empty if the manifest is lost
 	LeaderEpoch int32  `json:"-"`
 	LastEpoch   int32  `json:"-"` // of the last record in tiered segments
-	// KeptFrom is the first offset of tiered segments, with the deleted records that a copy brings back.
+	// KeptFrom is the first offset with the deleted records that a copy brings back.
 	KeptFrom int64 `json:"-"`
+	// HasRemoved is true if a copy of the newest snapshot also takes records from earlier ones. In the description of such a copy,
+	// Spans is the time from the first of them to the last.
+	HasRemoved bool          `json:"-"`
+	Spans      time.Duration `json:"-"`
+	// Compacted is a time at which a partition with tiered segments was compacted, or zero. It is the earliest that the bucket shows.
+	Compacted time.Time `json:"-"`
 	// Newer counts the offsets that the bucket has after End, if that is a recovery point. It includes transaction markers.
 	Newer int64 `json:"newer,omitempty"`
 	// Dropped counts the offsets from Start on that the partition has deleted since that point.
 	Dropped int64 `json:"dropped,omitempty"`
 	// Missed counts those from End on, which neither the point nor the partition has.
 	Missed int64 `json:"-"`
-	// Gaps counts the deleted offsets before End that a copy lacks: they were never uploaded, or their objects are lost.
+	// Gaps counts the deleted offsets after Start that a copy lacks: they were never uploaded, or their objects are lost.
 	Gaps int64 `json:"gaps,omitempty"`
 }
 
@@ -126,6 +133,9 @@ func (c *copies) stored() (s *Stored) {
 		s = &Stored{Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch}
 		last, ok := m.Last()
 		s.LastEpoch, s.KeptFrom = last.LastEpoch, m.Start
+		if c.archive != nil {
+			s.Compacted = c.archive.pieces()[0].At
+		}
 		if len(m.Deleted) > 0 {
 			s.KeptFrom = m.Deleted[0].Start
 		}
@@ -135,10 +145,12 @@ func (c *copies) stored() (s *Stored) {
 	}
 	if a := c.archive; a != nil && (s == nil || a.End > s.End) {
 		s = &Stored{Start: a.Start, End: a.End, Bytes: a.Bytes(), Until: a.Written, Snapshot: true, Topic: a.Topic, LeaderEpoch: a.LeaderEpoch}
+		s.KeptFrom, s.HasRemoved = a.pieces()[0].Start, slices.ContainsFunc(a.Earlier, func(v Version) bool { return v.Removed != nil })
 	}
 	if s != nil && c.newest != nil {
 		newest := c.newest.stored()
 		s.Newer, s.LeaderEpoch = newest.After(s.End), max(s.LeaderEpoch, newest.LeaderEpoch)
+		s.Compacted = newest.Compacted
 		s.Dropped, s.Missed = max(0, min(newest.Start, s.End)-s.Start), max(0, newest.Start-s.End)
 	}
 	return s

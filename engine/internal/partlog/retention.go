@@ -104,7 +104,7 @@ func (r retention) deleteOldest(uploaded, announced int64) (n int, _ error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	upTo := l.pins().neededFrom()
-	if l.cfg.Load().Tiered { // more may have expired meanwhile
+	if l.cfg.Load().Tiered || l.tier.get().beforeDeletion.Load() != nil { // more may have expired meanwhile
 		upTo = min(upTo, max(announced, uploaded))
 	}
 	plan, err := r.plan(min(uploaded, l.tier.uploaded()), upTo)

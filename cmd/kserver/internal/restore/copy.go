@@ -46,7 +46,7 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 		report.warnf("this is the deleted topic %s; for the live topic of that name, give its id %s", source.Name, liveID)
 	}
 	if live && r.At.IsZero() {
-		if err := r.awaitDeletedRecords(ctx, source, report); err != nil {
+		if err := r.awaitDeletedRecords(ctx, source, m, report); err != nil {
 			return report, err
 		}
 	}
@@ -68,9 +68,9 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 }
 
 // awaitDeletedRecords waits while the leaders upload what a live topic has deleted. It sets t.Stored, for pointOf.
-func (r *Restorer) awaitDeletedRecords(ctx context.Context, t *Topic, report *Report) error {
+func (r *Restorer) awaitDeletedRecords(ctx context.Context, t *Topic, m *backup.Metadata, report *Report) error {
 	var starts kadm.ListedOffsets
-	if configs.ProtectionOf(t.Configs, false) == configs.Protected && configs.Tiered(t.Configs) {
+	if r.uploadsDeleted(ctx, t, m) {
 		var err error
 		starts, err = ask(ctx, r, func(ctx context.Context) (kadm.ListedOffsets, error) {
 			return kadm.NewClient(r.Client).ListStartOffsets(ctx, t.Name)
@@ -105,6 +105,20 @@ func (r *Restorer) awaitDeletedRecords(ctx context.Context, t *Topic, report *Re
 			return err
 		}
 	}
+}
+
+// uploadsDeleted reports whether it is worth waiting for the leaders of a topic. If the bucket keeps no deleted records, the next
+// snapshot would replace the only one that has any.
+func (r *Restorer) uploadsDeleted(ctx context.Context, t *Topic, m *backup.Metadata) bool {
+	if configs.Tiered(t.Configs) {
+		return configs.ProtectionOf(t.Configs, false) == configs.Protected
+	}
+	status, err := ask(ctx, r, func(ctx context.Context) (*operations.Status, error) { return client.DescribeStatus(ctx, r.Client) })
+	if err != nil || status.Health.Backup == nil { // checkCopy reports the error
+		return false
+	}
+	point := status.Health.Backup.RecoveryPoint
+	return protected(t, m) && (point == nil || point.KeepsDeleted)
 }
 
 // chooseSource is chooseDeleted, but with r.At among the topics of that recovery point.
@@ -186,14 +200,14 @@ func (r *Restorer) beginCopy(ctx context.Context, m *backup.Metadata, source *To
 }
 
 // pointOf returns a live topic's part of the recovery point, or nil if the copy takes the newest records: List shows those, or
-// they add deleted records to all that the point has. newest describes them.
+// they add removed records to all that the point has. newest describes them.
 func pointOf(newest *Topic, points *backup.Points, m *backup.Metadata) *backup.Point {
 	t := &Topic{Topic: newest.Topic}
 	(&Report{Topics: []*Topic{t}}).returnTo(points, m)
 	var deletedNewer, onlyInPoint bool
 	for i, s := range newest.Stored {
-		if mark := t.point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)}); s != nil && !s.Snapshot {
-			deletedNewer = deletedNewer || s.Start > mark.End
+		if mark := t.point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)}); s != nil {
+			deletedNewer = deletedNewer || s.Start > mark.End || s.HasRemoved
 			onlyInPoint = onlyInPoint || mark.Start < min(mark.End, s.KeptFrom)
 		}
 	}
@@ -250,6 +264,7 @@ func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, re
 	}
 	r.warnOfMissed(t, report)
 	r.warnOfEarlier(ctx, t, report)
+	warnOfTombstones(t, report)
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):
 		return fmt.Errorf("%w, which works only for a deleted topic and without --as", err)
@@ -265,7 +280,7 @@ func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, re
 
 // warnOfMissed counts the deleted offsets of a topic that its copy lacks.
 func (r *Restorer) warnOfMissed(t *Topic, report *Report) {
-	if slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && !s.Snapshot && s.Start > 0 }) {
+	if slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.Start > 0 && (!s.Snapshot || r.At.IsZero()) }) {
 		report.warnf("the copy lacks the records before FIRST-OFFSETS, which were deleted before their upload, or too long ago")
 	}
 	for i, s := range t.Stored {
@@ -288,19 +303,33 @@ func (r *Restorer) warnOfMissed(t *Topic, report *Report) {
 	}
 }
 
-// warnOfEarlier names the newest point with tiered records that the copy lacks. There is one only if the topic has since been compacted,
-// or if a manifest has not noted a deletion: an earlier release has written it, or it was lost.
+// warnOfTombstones warns if a copy joins snapshots between which compaction may have removed tombstones and transaction markers.
+func warnOfTombstones(t *Topic, report *Report) {
+	const kafkaDefault = 24 * time.Hour
+	keptMs := retention.Limit(cmp.Or(t.Configs[retention.TombstoneMs], fmt.Sprint(kafkaDefault.Milliseconds())))
+	if slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.Spans.Milliseconds() > keptMs }) {
+		report.warnf("the copy joins snapshots that are more than %s apart, so deleted keys and aborted records may be back; "+
+			"--at copies a single snapshot", retention.TombstoneMs)
+	}
+}
+
+// warnOfEarlier names the newest point with records that the copy lacks. There is one only if the topic has changed its cleanup.policy,
+// or if a manifest or a snapshot has not noted a deletion: an earlier release has written it, or it was lost.
 func (r *Restorer) warnOfEarlier(ctx context.Context, t *Topic, report *Report) {
 	points, err := backup.LoadPoints(ctx, r.Store)
 	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
 		report.warnf("older recovery points may have more records: %v", err)
 	}
-	for _, point := range slices.Backward(points.History) {
+	for _, point := range slices.Backward(slices.Collect(points.Kept())) {
 		for i, s := range t.Stored {
 			m := point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)})
 			switch at := operations.PointTime(point.Taken); {
-			case s == nil || m.Snapshot != 0 || m.End == 0:
-			case s.Snapshot:
+			case s == nil || m.End == 0:
+			case !s.Snapshot && r.At.IsZero() && point.Taken.Before(s.Compacted):
+				report.warnf("this copy lacks what was removed while the topic was compacted; for the records before that, add --at %s", at)
+				return
+			case m.Snapshot != 0 && (!s.Snapshot || !r.At.IsZero()):
+			case m.Snapshot == 0 && s.Snapshot && !s.HasRemoved:
 				report.warnf("this copy lacks what was deleted or compacted since the topic was tiered; for its tiered records, add --at %s", at)
 				return
 			case m.Start < min(m.End, s.Start):
@@ -362,6 +391,9 @@ func (r *Restorer) writeCopy(ctx context.Context, c *backup.Copy, report *Report
 		if source := planned[p.Index]; written != nil && source != nil {
 			lostMeanwhile := max(0, written.Start-source.Start)
 			written.Newer, written.Dropped, written.Gaps = source.Newer, source.Dropped, source.Gaps+lostMeanwhile
+			if r.At.IsZero() { // the copy was to have these too
+				written.Gaps += source.Missed
+			}
 		}
 		return written, err
 	})

@@ -135,7 +135,7 @@ func (t *Topic) Dropped() (n int64) {
 	return n
 }
 
-// HasGaps reports whether a copy lacks deleted offsets before its end.
+// HasGaps reports whether a copy lacks deleted offsets after its start.
 func (t *Topic) HasGaps() bool {
 	return slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.Gaps > 0 })
 }
