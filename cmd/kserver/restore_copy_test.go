@@ -81,7 +81,7 @@ func TestRestoreAsAfterMistakenRetention(t *testing.T) {
 	})
 	u.contains(exitOK, "restore list", "--as saved has not finished")
 	u.fails(exitFailed, "no deleted topic saved", words("restore topic saved")...)
-	u.contains(exitOK, "restore topic orders --as saved", "Restored. saved has the records of orders up to the recovery point.",
+	u.contains(exitOK, "restore topic orders --as saved", "Restored with gaps. saved has the records of orders up to the recovery point.",
 		"partition 0: the offsets 3 to ")
 	u.await("the deletion of the original", func() bool { return !u.has(segments, "first") })
 
