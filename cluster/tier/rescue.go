@@ -28,10 +28,10 @@ type rescue struct {
 	keep bool
 }
 
-// shutdownPatience is how long a shutdown waits for rescues, and shutdownPoll how often it looks.
+// maxShutdownWait is how long a shutdown waits for rescues, and shutdownPoll how often it looks.
 const (
-	shutdownPatience = 10 * time.Second
-	shutdownPoll     = 20 * time.Millisecond
+	maxShutdownWait = 10 * time.Second
+	shutdownPoll    = 20 * time.Millisecond
 )
 
 var errUndecided = errors.New("a transaction stays open")
@@ -97,11 +97,11 @@ func (t *task) addRescue(offset int64, pin func() *engine.Pinned, keep bool) {
 // AwaitRescues waits for the uploads of deleted records that have begun, before a broker gives up its partitions. It does not wait for
 // those that fail, and leaves most of ctx's time to the rest of the shutdown.
 func (m *Manager) AwaitRescues(ctx context.Context) {
-	patience := shutdownPatience
+	limit := maxShutdownWait
 	if deadline, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(deadline)/3)
+		limit = min(limit, time.Until(deadline)/3)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for t, r := range m.lastRescues() { // the order has no effect
 		for r.Err() == nil && !t.failing.Load() && ctx.Err() == nil {
