@@ -94,8 +94,8 @@ func (t *task) addRescue(offset int64, pin func() *engine.Pinned, keep bool) {
 	t.wake()
 }
 
-// AwaitRescues waits for the uploads of deleted records that have begun, before a broker gives up its partitions. It does not wait for
-// those that fail, and leaves most of ctx's time to the rest of the shutdown.
+// AwaitRescues waits for the uploads of deleted records that have begun, before a broker gives up its partitions. An upload
+// that has failed may succeed in its next try, so it is awaited too. Most of ctx's time is left to the rest of the shutdown.
 func (m *Manager) AwaitRescues(ctx context.Context) {
 	limit := maxShutdownWait
 	if deadline, ok := ctx.Deadline(); ok {
@@ -104,7 +104,7 @@ func (m *Manager) AwaitRescues(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for t, r := range m.lastRescues() { // the order has no effect
-		for r.Err() == nil && !t.failing.Load() && ctx.Err() == nil {
+		for r.Err() == nil && ctx.Err() == nil {
 			_ = clock.Wait(ctx, shutdownPoll)
 		}
 		if r.Err() == nil && m.warnings.Allow(OpRetention, t.now()) {
