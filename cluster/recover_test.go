@@ -257,7 +257,8 @@ func afterEachCrash(t *testing.T, disk *vfs.Mem, step func(vfs.FS), check func(*
 // of the start with which a fenced voter rejoins. Repeating the step always succeeds.
 func TestRecoverCrashes(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), "log.dir.reserve.bytes", "0")
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), "log.dir.reserve.bytes", "0",
+		"min.insync.replicas", "1") // or the survivor hides its last record
 	c.setAll("log.dirs", "/data")
 	on := func(id int, disk vfs.FS) Config {
 		cfg := c.config(id)

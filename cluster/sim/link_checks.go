@@ -201,6 +201,7 @@ func (l *clusterLink) checkOffsets(b recordbatch.Batch) {
 			l.moved = true
 		case l.moved && key.Group == l.movedGroup():
 			l.target.failf("the link replaces the offset that group %q has committed here", key.Group)
+		case value.Offset == 0: // the start of the mirror, for a group without a copy
 		case l.writtenBefore[value.Offset] == nil:
 			l.target.failf("group %q gets offset %d, which it has not committed at the source", key.Group, value.Offset)
 		default:

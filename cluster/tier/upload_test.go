@@ -26,7 +26,7 @@ func TestLocalRecordsStayUntilTheyAreUploaded(t *testing.T) {
 	expect(w, "local start during the outage", b.log().LocalLogStartOffset(), 0)
 	status, _ := b.Status(first)
 	expect(w, "status", status,
-		Status{TopicPartition: status.TopicPartition, LagBytes: 6 * batchBytes, Lag: 10 * time.Minute, Failing: true})
+		Status{TopicPartition: status.TopicPartition, LagBytes: 6 * batchBytes, Lag: 10 * time.Minute, Failing: true, Serves: true})
 	if calls := w.calls(); calls > 30 {
 		t.Errorf("%d calls in ten minutes: there is no backoff", calls)
 	}
@@ -37,8 +37,9 @@ func TestLocalRecordsStayUntilTheyAreUploaded(t *testing.T) {
 	expect(w, "local start", b.log().LocalLogStartOffset(), 6)
 	expect(w, "log start", b.log().LogStartOffset(), 0)
 	status, _ = b.Status(first)
-	expect(w, "status", status,
-		Status{TopicPartition: status.TopicPartition, Known: true, RemoteBytes: 6 * batchBytes, RemoteSegments: 3, RemoteOnly: true})
+	expect(w, "status", status, Status{
+		TopicPartition: status.TopicPartition, Known: true, RemoteBytes: 6 * batchBytes, RemoteSegments: 3, RemoteOnly: true, Serves: true,
+	})
 }
 
 // Each call of a history with uploads and retention fails in each way. A late write arrives at once, or at the end.
