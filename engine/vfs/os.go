@@ -178,6 +178,17 @@ type osLock struct {
 	failed error
 }
 
+// Close releases both locks itself, because a child process has a copy of the descriptor until it has started its program.
+func (l *osLock) Close() error {
+	if raw, err := l.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { // otherwise the last close does it
+			_ = unix.Flock(int(fd), unix.LOCK_UN)
+			_ = unix.FcntlFlock(fd, unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK})
+		})
+	}
+	return l.File.Close()
+}
+
 func (l *osLock) SyncAll() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -235,7 +246,7 @@ func (osFS) Lock(path string) (io.Closer, error) {
 		err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &whole)
 	}
 	if err == nil {
-		return &osLock{File: f}, nil // closing the only descriptor releases both locks
+		return &osLock{File: f}, nil
 	}
 	if errors.Is(err, unix.EWOULDBLOCK) || errors.Is(err, unix.EACCES) {
 		err = ErrLocked

@@ -30,3 +30,16 @@ func TestCheckFiles(t *testing.T) {
 		t.Errorf("got %v, want the error of the segment", err)
 	}
 }
+
+// A child process has a copy of each descriptor between fork and exec.
+func TestCloseUnlocksDespiteACopy(t *testing.T) {
+	path := filepath.Join(t.TempDir(), ".lock")
+	for range 2 {
+		lock, err := OS.Lock(path)
+		check(t, err)
+		duplicate, err := syscall.Dup(int(lock.(*osLock).Fd()))
+		check(t, err)
+		defer syscall.Close(duplicate)
+		check(t, lock.Close())
+	}
+}
