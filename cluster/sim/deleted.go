@@ -23,6 +23,9 @@ func (c *checks) keepsDeleted(name partition, before, m *manifest.Manifest) {
 	if end := min(m.Start, before.End()); before.Start < end {
 		remote.recent = append(remote.recent, deletedRange{before.Start, end, now})
 	}
+	for i := range remote.recent { // a new leader that has missed a deletion has the records again, and uploads them
+		remote.recent[i].end = min(remote.recent[i].end, m.Start)
+	}
 	// A write of the manifest may have been under way for a while.
 	remote.recent = slices.DeleteFunc(remote.recent, func(r deletedRange) bool { return now-r.at > backupRetention/2 })
 	if len(remote.recent) == 0 || len(c.w.store.altered) > 0 || c.mayHaveLost() {

@@ -12,6 +12,7 @@ import (
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // segmentSuffixes are all files a segment may have.
@@ -104,7 +105,8 @@ func (r retention) deleteOldest(uploaded, announced int64) (n int, _ error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	upTo := l.pins().neededFrom()
-	if l.cfg.Load().Tiered || l.tier.get().beforeDeletion.Load() != nil { // more may have expired meanwhile
+	uploads := l.cfg.Load().Tiered || l.tier.get().beforeDeletion.Load() != nil
+	if uploads && !planted.Is(planted.DeletedBeforeUpload) { // more may have expired meanwhile
 		upTo = min(upTo, max(announced, uploaded))
 	}
 	plan, err := r.plan(min(uploaded, l.tier.uploaded()), upTo)
