@@ -417,3 +417,32 @@ func TestEveryDamageToEveryFile(t *testing.T) {
 	}
 	t.Logf("%d cases", cases/stride())
 }
+
+// The base offset of the last batch has neither a checksum nor a successor.
+func TestRotInTheLastBaseOffset(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		for _, bit := range []byte{1, 16} {
+			mem := vfs.NewMem()
+			m := openManager(t, Config{FS: mem, Stepped: true})
+			l, batch := create(t, m, testTP, DefaultLogConfig()), batchSpec{records: 2}.build(t)
+			for range 3 {
+				if _, err := l.AppendAsLeader(batchSpec{records: 2}.build(t), AppendOptions{}); err != nil {
+					t.Fatal(err)
+				}
+				m.Step()
+			}
+			err := m.Checkpoint()
+			if clean {
+				err = errors.Join(err, m.Close())
+			}
+			mem = mem.Kill()
+			flip := fileDamage{"flip", func(b []byte) ([]byte, bool) { b[2*len(batch)+7] ^= bit; return b, true }}
+			if err = errors.Join(err, flip.damage(mem, filepath.Join(dirOf(l).Path, testTP.String(), "00000000000000000000.log"))); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := inspectLog(mem, nil); err != nil || !errors.Is(got.readErr, ErrCorrupt) {
+				t.Errorf("clean %v, bit %d: %v, %+v", clean, bit, err, got)
+			}
+		}
+	}
+}

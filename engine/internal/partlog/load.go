@@ -201,6 +201,9 @@ func (l loader) run(unclean bool) error {
 		}
 		return l.syncAfterRecoveryPoint(&files, checkpointed.RecoveryPoint)
 	})
+	if err == nil {
+		err = l.checkLastOffsets(checkpointed.RecoveryPoint, end)
+	}
 	if err != nil {
 		return err
 	}
@@ -329,6 +332,26 @@ func (l loader) loadActive(found, unclean bool, recoveryPoint int64, sync func()
 		l.env.Logger.Warn("cleanly closed log is inconsistent: recovering it", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
 	}
 	return l.recoverSegments(recoveryPoint)
+}
+
+// checkLastOffsets fails if no batch of the active segment ends at the recovery point, which was once the end of the log. No checksum
+// covers a base offset, and the last batch has no successor to contradict it.
+func (l loader) checkLastOffsets(recoveryPoint, end int64) error {
+	active := l.activeLocked()
+	if recoveryPoint <= active.Base || recoveryPoint >= end {
+		return nil
+	}
+	f, err := active.Acquire()
+	if err != nil {
+		return err
+	}
+	defer active.Release()
+	b, found, err := active.Locate(f, recoveryPoint-1, active.Size(), false)
+	if err == nil && found && b.LastOffset != recoveryPoint-1 {
+		err = fmt.Errorf("%w: %s: the batch at position %d has the offsets up to %d, but the log once ended at offset %d",
+			ErrCorrupt, active.Path(), b.Position, b.LastOffset, recoveryPoint)
+	}
+	return err
 }
 
 // needsRecovery reports whether an error from opening a log means invalid data, not a failing disk.
