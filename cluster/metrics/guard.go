@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
+	"net/url"
+	"strings"
 )
 
 // Guard decides which clients on other machines may read the metrics.
@@ -36,8 +38,13 @@ func (e *Endpoint) admit(r *http.Request) (status int, refusal error) {
 }
 
 // fromLocalhost reports whether r comes from 127.0.0.1 or ::1. The other loopback addresses do not count, because service meshes
-// forward the connections of other machines from them.
+// forward the connections of other machines from them. Nor does a request for another host name: a proxy has forwarded it, or another
+// site has made its name resolve to this machine (DNS rebinding).
 func fromLocalhost(r *http.Request) bool {
+	host := (&url.URL{Host: r.Host}).Hostname()
+	if _, err := netip.ParseAddr(host); err != nil && !strings.EqualFold(host, "localhost") {
+		return false
+	}
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address is neither
 	return peer.Addr().Unmap() == netip.AddrFrom4([4]byte{127, 0, 0, 1}) || peer.Addr() == netip.IPv6Loopback()
 }
