@@ -160,7 +160,11 @@ func (t *task) needed(content int64) bool {
 // advance takes the next step in the snapshot of writing. It returns never when the store has the snapshot.
 func (s *snapshotter) advance() (time.Duration, error) {
 	if !s.begun {
-		if err := s.begin(); err != nil {
+		err := s.begin()
+		if errors.Is(err, backup.ErrLaterLeader) && !s.hasRole() && s.writing.rescue != nil { // no fault of the store, and final
+			s.unpin() // owed reports it
+			return 0, nil
+		} else if err != nil {
 			return 0, s.report(OpSnapshot, err)
 		}
 	}

@@ -61,8 +61,12 @@ func (m *Manager) newTask(p *partition, r *replica.Partition, s Settings) *task 
 	t := &task{job: m.newJob(m.readers), p: p, replica: r, log: r.Log(), epoch: l.LeaderEpoch, leading: l.IsLeader, enabled: s.Enabled}
 	t.started, t.release = t.now(), func() {
 		t.cancelTurn()
-		for t.firstRescue() != nil {
-			t.endRescue()
+		for r := t.firstRescue(); r != nil; r = t.firstRescue() {
+			if t.deleted || t.stored.Load() >= r.End {
+				t.endRescue()
+			} else {
+				t.giveUpRescue(errDeposed)
+			}
 		}
 	}
 	if t.settings.Store(&s); t.leading {

@@ -133,8 +133,7 @@ func (s *Snapshotter) checkSuccession(old *Archive, end, generation int64) (give
 	}
 	switch continues := old.isAncestorOf(s.Log); {
 	case cmp.Or(cmp.Compare(wrote, generation), cmp.Compare(old.LeaderEpoch, s.LeaderEpoch)) > 0:
-		return false, fmt.Errorf("a later leader has written the snapshot: generation %d, leader epoch %d. %s", wrote, old.LeaderEpoch,
-			LacksAdvice)
+		return false, fmt.Errorf("%w: generation %d, leader epoch %d. %s", ErrLaterLeader, wrote, old.LeaderEpoch, LacksAdvice)
 	case continues && old.End > end:
 		return false, fmt.Errorf("the high watermark %d has not yet reached the end of the snapshot, offset %d", end, old.End)
 	case continues:
@@ -144,6 +143,9 @@ func (s *Snapshotter) checkSuccession(old *Archive, end, generation int64) (give
 	}
 	return false, fmt.Errorf("%w, which ends at offset %d and is kept. %s", ErrLogLacks, old.End, LacksAdvice)
 }
+
+// ErrLaterLeader means that the writer no longer leads, or that its disk is an old copy.
+var ErrLaterLeader = errors.New("a later leader has written the snapshot")
 
 // ErrLogLacks means that the store keeps records which a leader's log does not have.
 var ErrLogLacks = errors.New("the log has lost records of its backup")
