@@ -283,7 +283,7 @@ func TestTieredRestoreUnderAnApplication(t *testing.T) {
 	}
 
 	u.nodes = startCluster(t, 3, u.settings)
-	u.run("", "restore cluster")
+	u.run("", "restore cluster --accept-empty") // the topic of holdPointsBack is younger than the point
 	startCopying(t, u.nodes)
 	u.awaitOutputs()
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -105,7 +106,14 @@ func (cc *clusterClient) topicLosses(ctx context.Context, name string, change co
 	case err != nil:
 		brokers = []inheritance{{inherited, inherited}}
 	}
-	return cc.countLosses(ctx, lowered(brokers, own, change.applyTo(own)), details), nil
+	after := change.applyTo(own)
+	losses := cc.countLosses(ctx, lowered(brokers, own, after), details)
+	if strings.EqualFold(after[retention.Tiered], "false") && after[retention.Tiered] != own[retention.Tiered] {
+		for i := range losses { // the default backup ends too
+			losses[i].EndsTiering = true
+		}
+	}
+	return losses, nil
 }
 
 // defaultLosses is losses for a broker, or for all if broker is "". With an error, it returns those that it knows.

@@ -22,6 +22,8 @@ type backups struct {
 	// kept has the topics whose records reach the bucket. unknown is true if there may be others.
 	kept    []string
 	unknown bool
+	// failing is true if a broker does not write to the bucket.
+	failing bool
 }
 
 // maxBackupChecks bounds the topics whose settings backups reads.
@@ -39,6 +41,7 @@ func (cc *clusterClient) backups(topics ...string) (b backups) {
 		return backups{unknown: true}
 	}
 	b.point, b.unknown = status.Health.Backup.RecoveryPoint, len(topics) > maxBackupChecks
+	b.failing = len(status.Health.Backup.Problems) > 0
 	for _, topic := range topics[:min(len(topics), maxBackupChecks)] {
 		entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
 		values := configValues(entries)
@@ -71,6 +74,9 @@ func (b backups) afterTrim(loss command.Loss, bySettings bool) string {
 	case keepsDeleted && !loss.EndsTiering:
 		undo := fmt.Sprintf("The backup keeps the deleted records. To get them back, run kserver restore topic %s --as NAME %s. "+
 			"If a deleted topic had that name, give this topic's id instead.", loss.Topic, before)
+		if b.failing {
+			undo += " Not all brokers write to the bucket now: records that it lacks are lost if their leader changes first."
+		}
 		if loss.Compacts && !b.point.Taken.IsZero() {
 			undo += fmt.Sprintf(" Run it while the topic is still compacted. Afterwards, only the records up to %v ago come back, with %s.",
 				age.Round(time.Second), atPoint)

@@ -320,13 +320,18 @@ func (r *Restorer) warnOfEarlier(ctx context.Context, t *Topic, report *Report) 
 	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
 		report.warnf("older recovery points may have more records: %v", err)
 	}
+	wasCompacted := func(s *backup.Stored) bool { return s != nil && !s.Snapshot && !s.Compacted.IsZero() }
+	if r.At.IsZero() && slices.ContainsFunc(t.Stored, wasCompacted) {
+		report.warnf("this copy lacks what was removed while the topic was compacted; to get that back, set cleanup.policy=compact "+
+			"and min.compaction.lag.ms=%d, and copy the topic again after its next snapshot", int64(retention.Unlimited))
+	}
 	for _, point := range slices.Backward(slices.Collect(points.Kept())) {
 		for i, s := range t.Stored {
 			m := point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)})
 			switch at := operations.PointTime(point.Taken); {
 			case s == nil || m.End == 0:
 			case !s.Snapshot && r.At.IsZero() && point.Taken.Before(s.Compacted):
-				report.warnf("this copy lacks what was removed while the topic was compacted; for the records before that, add --at %s", at)
+				report.warnf("for the records before the topic was compacted, add --at %s", at)
 				return
 			case m.Snapshot != 0 && (!s.Snapshot || !r.At.IsZero()):
 			case m.Snapshot == 0 && s.Snapshot && !s.HasRemoved:

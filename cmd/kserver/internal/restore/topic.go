@@ -150,6 +150,8 @@ func choose(topics []*Topic, nameOrID string, existing map[string]metadata.UUID)
 		return nil, fmt.Errorf("%d deleted topics had the name %s: give one of the ids %s instead", len(ids), nameOrID, strings.Join(ids, ", "))
 	case live != nil:
 		return live, nil
+	case existing[nameOrID] != metadata.UUID{}:
+		return nil, fmt.Errorf("the backup of the metadata does not have the new topic %s yet: try again in a minute", nameOrID)
 	}
 	return nil, fmt.Errorf("the bucket has no deleted topic %s: kserver restore list shows what it has", nameOrID)
 }
