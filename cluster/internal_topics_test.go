@@ -72,7 +72,8 @@ func TestDefaultReplication(t *testing.T) {
 	second, stopSecond := startNode(t, 2, layout.Settings(2)...)
 	third, stopThird := startNode(t, 3, layout.Settings(3)...)
 	testkit.Slow.WaitFor(t, "three replicas", func() bool {
-		return !slices.ContainsFunc(first.topic(t, "early").Partitions, func(p *metadata.Partition) bool { return len(p.ISR) < 3 || p.Reassigning() })
+		return !slices.ContainsFunc(first.topic(t, "early").Partitions,
+			func(p *metadata.Partition) bool { return len(p.ISR) < 3 || p.Reassigning() })
 	})
 	createOnNodes(t, []*Broker{first, second, third}, cl, "late", 1, -1, nil)
 	if replicas := first.topic(t, "late").Partitions[0].Replicas; len(replicas) != 3 {

@@ -39,7 +39,8 @@ func TestDynamicSecretsAreSealed(t *testing.T) {
 	const key, secret = "listener.name.ssl.ssl.key.password", "open sesame"
 	c := newRestartable(t, "PLAINTEXT", []string{"controller", "broker", "broker"})
 	pair, free := certificatestest.New(t, "Ours").Issue(t, "broker", nil), freeAddresses(t, 2)
-	c.set(2, "listeners", "PLAINTEXT://"+free[0]+",SSL://"+free[1], "listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
+	c.set(2, "listeners", "PLAINTEXT://"+free[0]+",SSL://"+free[1],
+		"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
 		"ssl.keystore.type", "PEM", "ssl.keystore.key", pair.Key, "ssl.keystore.certificate.chain", pair.Certificate)
 	c.start(1, 2, 3)
 	cl := client(t, c.nodes[1])

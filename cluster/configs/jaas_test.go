@@ -79,7 +79,8 @@ func TestUnusedJAASOptionsAreNamed(t *testing.T) {
 	b, err := parseWithJAAS(t, "KafkaServer {"+plainModule+"user_a=hush userName=hush;"+scramModule+"user_b=hush; com.example.LDAP optional;"+
 		oauthModule+`ssl.truststore.location=ca ssl.provider=hush unsecuredValidatorRequiredScope=hush;
 		com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true keyTab=k principal=p useTicketCache=true; };`,
-		"KSERVER_SASL_ENABLED_MECHANISMS=PLAIN,SCRAM-SHA-256,OAUTHBEARER,GSSAPI", "KAFKA_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL=https://127.0.0.1/keys",
+		"KSERVER_SASL_ENABLED_MECHANISMS=PLAIN,SCRAM-SHA-256,OAUTHBEARER,GSSAPI",
+		"KAFKA_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL=https://127.0.0.1/keys",
 		"KAFKA_SASL_OAUTHBEARER_EXPECTED_ISSUER=us")
 	if err != nil {
 		t.Fatal(err)

@@ -91,7 +91,9 @@ var kserverKeys = []*Def{
 		"Absolute path of a Unix socket that serves Go's CPU, heap and goroutine profiles, which kserver diagnose then collects. "+
 			"Only the node's own user and root can connect. Empty disables it."),
 	own(List, "console.listeners", "", emptyable(),
-		"Addresses of the console, a web UI for viewing and managing the cluster, as http://host:port or https://host:port separated by commas. Empty disables it. HTTPS uses the ssl.* settings, which listener.name.console.ssl.* overrides. Users must log in if any client listener needs a login."),
+		"Addresses of the console, a web UI for viewing and managing the cluster, "+
+			"as http://host:port or https://host:port separated by commas. Empty disables it. "+
+			"HTTPS uses the ssl.* settings, which listener.name.console.ssl.* overrides. Users must log in if any client listener needs a login."),
 	own(List, consoleLogins, "", emptyable(),
 		"Names of the client listeners through which the console may connect. If none of them takes passwords and one needs no "+
 			"authentication, everyone who can reach the console has the permissions of User:ANONYMOUS. Empty means all client listeners, "+

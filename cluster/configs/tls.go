@@ -64,7 +64,8 @@ func (s scope) tls(protocol Protocol) (*TLS, error) {
 		cfg.ClientAuth = "none" // as in Kafka
 	}
 	if cfg.ClientAuth != "none" && !cfg.Trust.Given() {
-		return nil, &certificates.SettingError{Key: clientAuth, Message: "needs a trust store, or any certificate of a public CA would be a login; " +
+		return nil, &certificates.SettingError{Key: clientAuth, Message: "needs a trust store, " +
+			"or any certificate of a public CA would be a login; " +
 			"add ssl.truststore.location=FILE with the CAs of your clients, and ssl.truststore.type"}
 	}
 	users, err := certificates.ParseRules(s.text(mappingRules))

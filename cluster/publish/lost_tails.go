@@ -56,6 +56,7 @@ func (p *Publisher) Warnings() []string {
 	if l.partitions > 1 {
 		names += fmt.Sprintf(" and %d more partitions (see the log)", l.partitions-1)
 	}
-	return []string{fmt.Sprintf("%s may have lost records to write.caching in a crash before %s. A group that had read them skips new records: "+
+	return []string{fmt.Sprintf("%s may have lost records to write.caching in a crash before %s. "+
+		"A group that had read them skips new records: "+
 		"move it back to before the crash with kserver group reset-offsets --to-datetime", names, l.since.UTC().Format(time.RFC3339))}
 }

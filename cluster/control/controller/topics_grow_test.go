@@ -178,7 +178,8 @@ func newGrowingDefault(t *testing.T, factor int16, minISR int) *growing {
 	cfg.Clock, cfg.Dedicated, cfg.ReplicationFactor, cfg.FitFactor = g.now, true, 3, true
 	cfg.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 0 }
 	g.stepped = newStepped(t, cfg, g.broker(1, "a"))
-	g.CreateTopics(time.Hour, []CreatableTopic{{Name: "orders", NumPartitions: 2, ReplicationFactor: factor}}, false, nil, func([]TopicResult) {})
+	g.CreateTopics(time.Hour, []CreatableTopic{{Name: "orders", NumPartitions: 2, ReplicationFactor: factor}}, false, nil,
+		func([]TopicResult) {})
 	g.expect(1, 1, "")
 	return g
 }
