@@ -10,7 +10,6 @@ import (
 	"kserver/cluster/disks"
 	"kserver/engine"
 	"kserver/engine/vfs"
-	"kserver/netio"
 	"kserver/pagecache"
 	"kserver/protocol"
 )
@@ -47,7 +46,7 @@ func (c *Config) engineConfig(warm *pagecache.Warmer) engine.Config {
 		ProducerIDExpirationCheckInterval: s.ProducerIDCheckInterval, MaxProducers: s.MaxProducers, MaxOpenFiles: s.MaxOpenFiles,
 		JournalBytes: s.JournalBytes, JournalDir: s.JournalDir,
 		DiskReserveBytes: s.ReserveBytes, InternalTopic: protocol.IsInternalTopic, Cleaner: s.Cleaner,
-		Warm: warm, DisableUring: b.Network.Backend == string(netio.BackendEpoll),
+		Warm: warm,
 	}
 }
 

@@ -201,5 +201,6 @@ func (x *bubbleCall) Close(err error) {
 func (x *bubbleCall) ChargeMemory(int64)      {}
 func (x *bubbleCall) HasMemory(int64) bool    { return true }
 func (x *bubbleCall) Hold(body []byte) []byte { return bytes.Clone(body) }
+func (x *bubbleCall) Loop() engine.EventLoop  { return nil }
 func (x *bubbleCall) Attempt(_, then func())  { then() }
 func (x *bubbleCall) Proceed()                {}

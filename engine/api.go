@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"kserver/engine/internal/background"
 	"kserver/engine/internal/cleaner"
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/partlog"
@@ -36,6 +37,7 @@ type (
 	Inspector     = partlog.Inspector
 	Validation    = partlog.Validation
 	CommitGroup   = partlog.CommitGroup
+	EventLoop     = background.EventLoop
 	Writer        = partlog.Writer
 	Truncation    = partlog.Truncation
 	LogStart      = partlog.LogStart

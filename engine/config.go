@@ -121,8 +121,6 @@ type Config struct {
 
 	// Warm loads uncached ranges into the page cache; nil means ranges are never probed and always ready.
 	Warm *pagecache.Warmer
-	// DisableUring makes the committer sync with goroutines even if the kernel supports io_uring.
-	DisableUring bool
 	// NoTail keeps no copies of the newest appends, for tests that count reads.
 	NoTail bool
 	// Stepped disables background goroutines: the caller runs their work with LogManager.Step. It is
@@ -146,8 +144,8 @@ type Config struct {
 	journalFiles int
 	// mixRounds is commit.Config.MixRounds.
 	mixRounds func(commits int) int
-	// SyncThreads is how many files a commit round syncs at a time without io_uring; default one for each
-	// core and at least 4, range 1..64.
+	// SyncThreads is how many files a commit round syncs at a time outside an event loop; default one for each
+	// core and at least 16, range 1..64.
 	SyncThreads int
 	// CommitThreads is the most goroutines that share the work of one commit round; default one for every
 	// two cores, range 1..64. With Stepped, the default is 1.
@@ -186,7 +184,7 @@ func (c *Config) EnsureDefaults() {
 		c.MaxProducers = int(min(memory>>12, math.MaxInt32))
 	}
 	setDefault(&c.MaxOpenFiles, 4096)
-	setDefault(&c.SyncThreads, min(max(4, machine.Cores()), maxThreads))
+	setDefault(&c.SyncThreads, min(max(16, machine.Cores()), maxThreads))
 	setDefault(&c.appendsPerThread, 32)
 	setDefault(&c.ScrubInterval, 7*24*time.Hour)
 	setDefault(&c.ScrubBytesPerSecond, 8<<20)

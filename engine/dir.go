@@ -1,7 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,6 +14,7 @@ import (
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
+	"kserver/internal/diskpolicy"
 	"kserver/internal/machine"
 )
 
@@ -73,12 +77,10 @@ func newLogDir(m *LogManager, path string) *logDir {
 	d.retryLeaderNotes = d.Upkeep.Coalesce(leaderNotesRetry, d.queueLeaderNotes)
 	d.losses.previous, d.losses.current, d.losses.passed = noList, noList, noList
 	cfg := &m.cfg
-	if cfg.Warm != nil {
-		d.Device, _ = cfg.Warm.Commits(path) // an in-memory directory has no device
-	}
+	d.Device = d.newSampler()
 	d.Committer = commit.New(d.Dir.Dir, commit.Config{
-		Device: d.Device, Uring: !cfg.DisableUring && cfg.FS == vfs.OS, SyncThreads: cfg.SyncThreads, Threads: cfg.commitThreadsFor,
-		AlwaysOverlap: cfg.SlowDevice != nil, Traffic: d.traffic(), MixRounds: cfg.mixRounds, OnFailed: d.failLogs,
+		Device: d.Device, EventLoops: cfg.FS == vfs.OS || cfg.Stepped, SyncThreads: cfg.SyncThreads, Threads: cfg.commitThreadsFor,
+		AlwaysOverlap: cfg.SlowDevice != nil, MixRounds: cfg.mixRounds, OnFailed: d.failLogs,
 		JournalBytes: cfg.JournalBytes, JournalFiles: cfg.journalFiles, JournalAfter: cfg.journalAfter,
 		Crowded:    d.journalCrowded,
 		JournalDir: d.journalDir(), JournalPlace: d.journalPlace, NewID: cfg.newUUID,
@@ -86,14 +88,24 @@ func newLogDir(m *LogManager, path string) *logDir {
 	return d
 }
 
-// traffic returns what reads the counters of the directory's block device, or nil if the file system is not the real one. It
-// looks for the device on first use, because the directory may not exist yet.
-func (d *logDir) traffic() func() (machine.Traffic, error) {
-	if d.m.cfg.FS != vfs.OS {
-		return nil
+// newSampler returns the sampler of the directory's device, which other directories and the reads of old records may share.
+func (d *logDir) newSampler() *diskpolicy.Sampler {
+	cfg, s := &d.m.cfg, diskpolicy.NewSampler(d.Clock.Now)
+	if cfg.FS != vfs.OS {
+		return s
 	}
-	disk := sync.OnceValue(func() machine.Disk { return machine.DiskOf(d.Path) })
-	return func() (machine.Traffic, error) { return disk().Traffic() }
+	existing := d.Path // a new directory will be on its parent's device
+	for _, err := os.Stat(existing); err != nil && existing != filepath.Dir(existing); _, err = os.Stat(existing) {
+		existing = filepath.Dir(existing)
+	}
+	if cfg.Warm != nil {
+		shared, _ := cfg.Warm.Sampler(existing) // if that fails, so does the directory
+		s = cmp.Or(shared, s)
+	}
+	if d.journalDir() == "" {
+		s.CountWith(machine.DiskOf(existing).Traffic)
+	}
+	return s
 }
 
 // reportHiddenLimits logs why the commit budget cannot find the bandwidth of the directory's volume, if that is so. The budget

@@ -579,13 +579,7 @@ func ignoreGone(err error) error {
 }
 
 func TestAppendsFromManyGoroutines(t *testing.T) {
-	for _, threads := range []bool{false, true} {
-		t.Run(fmt.Sprintf("threads=%v", threads), func(t *testing.T) { appendsFromManyGoroutines(t, threads) })
-	}
-}
-
-func appendsFromManyGoroutines(t *testing.T, threads bool) {
-	m := openManager(t, Config{Dirs: []string{t.TempDir()}, DisableUring: threads})
+	m := openManager(t, Config{Dirs: []string{t.TempDir()}})
 	cfg := testLogConfig()
 	cfg.SegmentBytes = 5000
 	logs := make([]*Log, 8)

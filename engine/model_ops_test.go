@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/internal/diskpolicy"
 	"kserver/protocol/recordbatch"
 )
 
@@ -114,7 +114,7 @@ func (w *walk) configure(l *Log, p *modelPartition) error {
 func (w *walk) batch(p *modelPartition, offset int64) recordbatch.Batch {
 	pad := w.rand.IntN(100)
 	if p.cfg.SegmentBytes >= 1<<20 && w.chance(3) {
-		pad = oneOf(w, commit.MinSoleBytes, commit.MinSyncBytes, 3*commit.MinSyncBytes) + oneOf(w, -500, 500)
+		pad = oneOf(w, diskpolicy.MinSoleBytes, diskpolicy.MinSyncBytes, 3*diskpolicy.MinSyncBytes) + oneOf(w, -500, 500)
 	}
 	var k keyedBatch
 	for i := range 1 + w.rand.Int64N(2) {
@@ -147,7 +147,12 @@ func (w *walk) appendAsLeader(l *Log, p *modelPartition) error {
 	l.Lead(p.epoch)
 	b := w.batch(p, l.LogEndOffset())
 	b.SetBaseOffset(0)
-	_, err := l.AppendAsLeader(b, AppendOptions{LeaderEpoch: p.epoch})
+	o := AppendOptions{LeaderEpoch: p.epoch}
+	if w.chance(2) {
+		o.Group = new(CommitGroup)
+		defer o.Group.CommitOn(nil, false) // a stepped manager has its own event loop
+	}
+	_, err := l.AppendAsLeader(b, o)
 	return w.appended(l, p, err)
 }
 

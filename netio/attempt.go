@@ -24,8 +24,10 @@ type attempts struct {
 }
 
 type attempt struct {
-	conn       *Conn
-	work, then func()
+	work func()
+	// Either a request's connection and what follows its work in any case, or what replaces the work.
+	conn          *Conn
+	then, skipped func()
 }
 
 // Attempt runs work and afterwards then, for a request that holds its connection. work is bound by the rules for a worker, and then
@@ -33,7 +35,7 @@ type attempt struct {
 func (r *Request) Attempt(work, then func()) {
 	r.mustBe(requestOpen, "Attempt")
 	a := &r.conn.loop.attempts
-	a.queue = append(a.queue, attempt{r.conn, work, then})
+	a.queue = append(a.queue, attempt{conn: r.conn, work: work, then: then})
 }
 
 // runAttempts empties the queue. It returns false if the calling thread has lost the loop, and must not touch it again.
@@ -43,8 +45,15 @@ func (l *Loop) runAttempts() bool {
 	for a.next < len(a.queue) {
 		at, now := a.queue[a.next], time.Since(l.start)
 		a.next++
-		if movable && !a.hanging && now >= a.restEnd && !l.risk(at, now) {
+		willing := movable && !a.hanging && now >= a.restEnd
+		if willing && !l.risk(at, now) {
 			return false
+		}
+		if at.conn == nil {
+			if !willing {
+				at.skipped()
+			}
+			continue
 		}
 		at.then()
 		if now-time.Duration(l.nowNs) < turnTime { // the connection's next requests join in, and their responses share a send
@@ -67,8 +76,9 @@ func (l *Loop) risk(at attempt, began time.Duration) bool {
 	}
 	l.Post(func() {
 		a.hanging = false
-		l.restAfter(began)
-		at.then()
+		if l.restAfter(began); at.conn != nil {
+			at.then()
+		}
 	})
 	return false
 }

@@ -37,7 +37,10 @@ type driver interface {
 	// kernel no longer refers to the connection.
 	detach(c *Conn)
 
-	// idle reports whether no listener has an accept operation in flight.
+	// submit starts an operation on a file.
+	submit(op fileOp)
+
+	// idle reports whether no operation in flight needs the loop.
 	idle() bool
 
 	// close releases the driver. All connections and listeners must already be closed.

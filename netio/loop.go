@@ -103,8 +103,10 @@ func (l *Loop) Index() int { return l.index }
 func (l *Loop) Post(f func()) { l.post(f) }
 
 // post is Post; it reports whether f will run.
-func (l *Loop) post(f func()) bool {
-	taken, woke := l.mail.post(f)
+func (l *Loop) post(f func()) bool { return l.send(func(m *mailbox) { m.queue = append(m.queue, f) }) }
+
+func (l *Loop) send(add func(*mailbox)) bool {
+	taken, woke := l.mail.send(add)
 	if woke {
 		l.stats.wakeups.Add(1)
 	}
@@ -140,7 +142,7 @@ func (l *Loop) run(backend Backend, opened chan<- error, proceed <-chan bool) {
 func (l *Loop) serve() {
 	runtime.LockOSThread()
 	for l.failed == nil && !(l.finished() && l.mail.seal()) {
-		if !l.runAttempts() {
+		if l.serveFileUsers(); !l.runAttempts() {
 			return
 		}
 		l.turn()
@@ -175,7 +177,6 @@ func (l *Loop) turn() {
 	l.stats.busy.Add(end - l.nowNs)
 	l.stats.longestTurn.observe(end-l.nowNs, end)
 	err := l.wait(timeout)
-	l.mail.asleep.Store(false)
 	l.stats.turns.Add(1)
 	if err != nil {
 		l.fail(err)
@@ -194,9 +195,10 @@ func (l *Loop) watchMemory() {
 	}
 }
 
-// tick updates the loop's cached time. The driver calls it after each wait, and the value is used
+// tick notes that the loop is awake, and updates its cached time. The driver calls it after each wait, and the value is used
 // for the dispatch and the following turn.
 func (l *Loop) tick() {
+	l.mail.asleep.Store(false)
 	l.now = time.Now()
 	l.nowNs = int64(l.now.Sub(l.start))
 }
@@ -336,6 +338,9 @@ func (l *Loop) shutdown() {
 	}
 	if err := l.mail.close(); err != nil {
 		l.log.Error("cannot close the eventfd", "err", err)
+	}
+	for _, u := range l.mail.takeUsers() { // only after a failure
+		u.skipped()
 	}
 	if l.kept > 0 || l.failed != nil {
 		// A worker may still be reading a kept frame, or the kernel may still be using a buffer. The memory

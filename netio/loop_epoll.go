@@ -36,6 +36,7 @@ type epollDriver struct {
 	reads   []*Conn     // readable and reading is on
 	next    []*Conn     // spare slice, swapped with reads
 	accepts []*listener // may have connections to accept
+	files   fileAIO
 }
 
 func newEpollDriver(l *Loop) (driver, error) {
@@ -43,7 +44,7 @@ func newEpollDriver(l *Loop) (driver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("netio: epoll_create1: %w", err)
 	}
-	d := &epollDriver{loop: l, fd: fd, events: make([]unix.EpollEvent, epollEvents)}
+	d := &epollDriver{loop: l, fd: fd, events: make([]unix.EpollEvent, epollEvents), files: fileAIO{wake: l.mail.fd}}
 	if err := d.add(l.mail.fd, unix.EPOLLIN|unix.EPOLLET, slotMail, 0); err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
@@ -92,7 +93,8 @@ func (d *epollDriver) dispatch(ev *unix.EpollEvent) {
 	h := handle{uint32(ev.Fd), uint32(ev.Pad)}
 	switch h.slot {
 	case slotMail:
-		return // the mailbox is checked in every turn
+		d.files.reap() // the mailbox itself is checked in every turn
+		return
 	case slotListener:
 		if int(h.gen) < len(l.listeners) && l.listeners[h.gen] != nil {
 			d.queueAccept(l.listeners[h.gen])
@@ -237,9 +239,12 @@ func (d *epollDriver) awaitWritable(*Conn) {}
 // detach completes at once, because closing the socket removes it from the epoll set.
 func (d *epollDriver) detach(c *Conn) { d.loop.onDetached(c) }
 
+func (d *epollDriver) submit(op fileOp) { d.files.submit(op) }
+
 func (d *epollDriver) idle() bool { return true }
 
 func (d *epollDriver) close() error {
+	d.files.close()
 	unmapMemory(d.scratch)
 	if err := unix.Close(d.fd); err != nil {
 		return fmt.Errorf("netio: closing epoll: %w", err)

@@ -20,6 +20,7 @@ const (
 	opSend
 	opPoll
 	opCancel
+	opFile
 )
 
 // Layout of user data: kind (8 bits), generation (24), slot (32).
@@ -54,6 +55,7 @@ type uringDriver struct {
 	buffers receiveBuffers
 	rearm   []handle // connections whose receive has ended and must be armed again
 	accepts int      // accepts armed
+	files   fileOps
 	mailOn  bool
 	before  uring.Counters
 	err     error // a submission error; it ends the loop
@@ -152,6 +154,8 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 		d.sent(d.conn(h), e)
 	case opPoll:
 		d.polled(d.conn(h), e)
+	case opFile:
+		d.files.take(h.slot).complete(e.Res)
 	case opCancel: // the cancelled operation has its own completion
 	default:
 		panic(fmt.Sprintf("netio: completion of unknown kind, user data %#x", e.UserData))
@@ -406,7 +410,17 @@ func (d *uringDriver) accepted(h handle, e uring.CQE) {
 	}
 }
 
-func (d *uringDriver) idle() bool { return d.accepts == 0 }
+func (d *uringDriver) submit(op fileOp) {
+	s := d.sqe()
+	if op.data == nil {
+		s.PrepDatasync(op.fd)
+	} else {
+		s.PrepWrite(op.fd, op.data, op.position)
+	}
+	s.Flags, s.UserData = uring.SQEAsync, userData(opFile, handle{slot: d.files.add(op)})
+}
+
+func (d *uringDriver) idle() bool { return d.accepts == 0 && !d.files.inFlight() }
 
 func (d *uringDriver) close() error {
 	if d.mailOn {
@@ -422,5 +436,6 @@ func (d *uringDriver) close() error {
 		}
 	}
 	d.count()
+	d.files.abandon()
 	return errors.Join(d.err, d.buffers.close(), d.ring.Close())
 }

@@ -22,10 +22,12 @@ type mailbox struct {
 	asleep atomic.Bool // set by the loop before it waits, cleared by the sender that wakes it
 
 	mu     sync.Mutex
-	queue  []func() // guarded by mu
-	closed bool     // guarded by mu; once set, posted functions are dropped
+	queue  []func()   // guarded by mu
+	users  []fileUser // guarded by mu
+	closed bool       // guarded by mu; once set, posted functions are dropped
 
-	spare []func() // owned by the loop; the previous turn's list, emptied for reuse
+	spare      []func()   // owned by the loop; the previous turn's list, emptied for reuse
+	spareUsers []fileUser // likewise
 }
 
 func newMailbox() (*mailbox, error) {
@@ -39,15 +41,15 @@ func newMailbox() (*mailbox, error) {
 // one is the value written to the eventfd. Byte order does not matter: any non-zero value wakes the loop.
 var one = [8]byte{1, 0, 0, 0, 0, 0, 0, 0}
 
-// post queues f. It reports whether f was taken (false once closed) and whether
+// send calls add, which queues something. It reports whether that was taken (false once closed) and whether
 // this call had to wake the loop.
-func (m *mailbox) post(f func()) (taken, woke bool) {
+func (m *mailbox) send(add func(*mailbox)) (taken, woke bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
 		return false, false
 	}
-	m.queue = append(m.queue, f)
+	add(m)
 	if !m.asleep.CompareAndSwap(true, false) {
 		return true, false
 	}
@@ -75,12 +77,20 @@ func (m *mailbox) run() {
 	m.spare = list[:0]
 }
 
+// takeUsers returns the queued calls of UseFiles, valid until its next call. Loop thread only.
+func (m *mailbox) takeUsers() []fileUser {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.users, m.spareUsers = m.spareUsers[:0], m.users
+	return m.spareUsers
+}
+
 // sleep marks the loop as asleep and reports whether it may block. It returns false if a function
 // is queued.
 func (m *mailbox) sleep() bool {
 	m.asleep.Store(true)
 	m.mu.Lock()
-	empty := len(m.queue) == 0
+	empty := len(m.queue)+len(m.users) == 0
 	m.mu.Unlock()
 	if !empty {
 		m.asleep.Store(false)
@@ -93,11 +103,11 @@ func (m *mailbox) sleep() bool {
 func (m *mailbox) seal() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.closed = m.closed || len(m.queue) == 0
+	m.closed = m.closed || len(m.queue)+len(m.users) == 0
 	return m.closed
 }
 
-// close closes the eventfd. Functions that are still queued, or posted later, are dropped.
+// close closes the eventfd. Functions that are still queued, or posted later, are dropped. Queued users stay.
 func (m *mailbox) close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"kserver/internal/diskpolicy"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 
 // device is the read scheduler of one block device, as identified by st_dev. It serves the waiting
 // streams round-robin and bounds the bytes in flight. The Warmer's lock guards all fields except
-// commits.
+// sampler.
 type device struct {
 	waiting  []*stream // streams with queued pieces, each listed once; the first is served next
 	queued   int       // pieces in their queues
@@ -40,7 +42,7 @@ type device struct {
 	// unseenLoads counts the latest loads in a row whose pages a probe did not find right afterwards. It needs no lock.
 	unseenLoads atomic.Int64
 
-	commits Commits
+	sampler *diskpolicy.Sampler
 }
 
 // blindLoads is the number of unseen loads from which probes count as blind. The pages of one load may really have been evicted.
@@ -60,7 +62,7 @@ type job struct {
 	file   File
 	pieces []*piece // with consecutive indexes
 
-	purpose purpose
+	purpose diskpolicy.Purpose
 }
 
 func (j *job) bytes() int64 { return int64(len(j.pieces)) << pieceShift }

@@ -3,7 +3,6 @@ package pagecache
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -21,9 +20,6 @@ type disk interface {
 	// load reads a range into the page cache and blocks until it is done. The range may extend past
 	// the end of the file.
 	load(fd int, off, n int64) error
-	// fetched calls read, and returns the bytes that it has requested from devices, including the kernel's read-ahead. It
-	// returns 0 if the kernel does not count them.
-	fetched(read func()) int64
 	// drop is Drop.
 	drop(fd int, off, n int64) error
 }
@@ -46,18 +42,6 @@ func (kernel) drop(fd int, off, n int64) error { return Drop(fd, off, n) }
 func (kernel) absent(fd int, off, n int64) bool {
 	missing, known := missingPages(fd, off, n)
 	return missing || !known
-}
-
-func (kernel) fetched(read func()) int64 {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	var before, after unix.Rusage
-	err := unix.Getrusage(unix.RUSAGE_THREAD, &before)
-	read()
-	if err != nil || unix.Getrusage(unix.RUSAGE_THREAD, &after) != nil {
-		return 0
-	}
-	return int64(after.Inblock-before.Inblock) * 512
 }
 
 var scratch = sync.Pool{New: func() any { b := make([]byte, jobPieces*pieceBytes); return &b }}

@@ -40,29 +40,18 @@
 // So while a device has commits (file syncs), 512 KiB are in flight, plus what it has lately read in 2 ms. Each read waits
 // up to a millisecond for a running commit.
 //
-// # Pacing
-//
-// The rate of reads rises while the mean latency of commits is below a limit, and falls while it is above. The limit is a
-// quarter more than their latency without reads, or three times that latency, up to 10 ms, while the producers keep their rate.
-//
-// Reads pause for 0.2 s in every 5 s (up to 1 s, and less often, if commits are rare or slow)
-// to measure that latency, so they are not blamed for a slow or noisy device. A read is
-// charged with the kernel's read-ahead that it starts (read_ahead_kb), which would otherwise reach the device in bursts.
-// Other background work takes part through Commits.Share. See pacer and Config.DisablePacing.
-//
-// Readers that are slower than the producers would fall behind until retention deletes their records.
-// So up to a little more than the producers' rate, neither the pacer's rate nor the small budget applies.
-// Consumers lose that right while commits take over 15 ms on average.
+// diskpolicy also limits the rate of reads while they delay commits. The small budget does not apply to readers that are slower than
+// the producers.
 //
 // # Concurrency
 //
 // Everything but a Scan is safe for concurrent use. No function waits for the disk, except
 // Warmer.Close, and StartWriteback when the device queue is full. A Warmer has one lock, which is
 // held briefly and never during file I/O (only during an fstat). The only lock taken under it is
-// that of a Commits. A Warmer's goroutines exist only while there is work, and the budgets bound
+// that of a diskpolicy.Sampler. A Warmer's goroutines exist only while there is work, and the budgets bound
 // their number. File's methods are called without a lock.
 //
 // Files: warmer.go has Ready; piece.go, stream.go, survey.go and device.go track pieces, readers
-// and devices; work.go loads and drops pieces; commits.go and pacer.go yield to commits; disk.go
+// and devices; work.go loads and drops pieces; disk.go
 // and hints.go make the system calls; scan.go has Scan.
 package pagecache

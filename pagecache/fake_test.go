@@ -78,8 +78,6 @@ func (d *fakeDisk) load(fd int, off, n int64) error {
 	return d.err
 }
 
-func (d *fakeDisk) fetched(read func()) int64 { read(); return 0 }
-
 func (d *fakeDisk) drop(fd int, off, n int64) error {
 	d.each(fd, off, n, func(k pieceKey) { d.dropped[k]++; delete(d.cached, k) })
 	return nil

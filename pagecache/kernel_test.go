@@ -57,22 +57,6 @@ func requireCold(t *testing.T, f testFile, off int64, n int) {
 	}
 }
 
-func TestFetchedCountsOnlyColdReads(t *testing.T) {
-	f := coldFile(t, mib)
-	read := func() {
-		if err := (kernel{}).load(f.fd, 0, mib); err != nil {
-			t.Error(err)
-		}
-	}
-	cold, cached := kernel{}.fetched(read), kernel{}.fetched(read)
-	if cold == 0 {
-		t.Skip("this file system keeps its pages, or does not count reads")
-	}
-	if cold < mib || cached >= mib {
-		t.Errorf("%d bytes for a cold MiB, and %d for a cached one", cold, cached)
-	}
-}
-
 func TestResident(t *testing.T) {
 	f := coldFile(t, 1<<20)
 	requireCold(t, f, 512<<10, 4096)
@@ -183,18 +167,18 @@ func TestReaderLeavesLittleInTheKernel(t *testing.T) {
 	}
 }
 
-func TestCommitsOfADirectory(t *testing.T) {
+func TestSamplerOfADirectory(t *testing.T) {
 	w := NewWarmer(Config{})
 	defer w.Close()
 	dir := t.TempDir()
-	a, err := w.Commits(dir)
+	a, err := w.Sampler(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err := w.Commits(dir); b != a || err != nil {
+	if b, err := w.Sampler(dir); b != a || err != nil {
 		t.Errorf("another one for the same device, %v", err)
 	}
-	if _, err := w.Commits(filepath.Join(dir, "none")); err == nil {
+	if _, err := w.Sampler(filepath.Join(dir, "none")); err == nil {
 		t.Error("a directory that is not there has a device")
 	}
 }

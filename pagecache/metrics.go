@@ -24,7 +24,7 @@ type Stats struct {
 	AheadBytes   uint64 // queued as read-ahead, before a reader asked for them
 	DroppedBytes uint64 // evicted after readers had passed them
 
-	Commits uint64        // commits reported to Commits.Begin
+	Commits uint64        // commits reported to the samplers
 	Yields  uint64        // reads that waited for commits
 	Yielded time.Duration // total time of those waits
 
@@ -46,7 +46,7 @@ func (w *Warmer) Stats() Stats {
 	for _, d := range w.devices {
 		s.Queued += d.queued
 		s.InFlightBytes += d.inFlight
-		s.Commits += d.commits.begun.Load()
+		s.Commits += d.sampler.Commits()
 		s.MostInFlight = max(s.MostInFlight, d.most)
 	}
 	s.Readers = w.streams.recent.Len()

@@ -3,6 +3,8 @@ package pagecache
 import (
 	"container/list"
 	"time"
+
+	"kserver/internal/diskpolicy"
 )
 
 const (
@@ -42,8 +44,8 @@ type stream struct {
 	keep bool // it has reached the tail, or its file is frequently read
 	at   *list.Element
 
-	purpose purpose // as in its last Range
-	logEnd  int64   // likewise
+	purpose diskpolicy.Purpose // as in its last Range
+	logEnd  int64              // likewise
 
 	ahead    int   // read-ahead in pieces; grows on cache misses, shrinks when the data was cached
 	aheadTo  int64 // index of the first piece not yet considered for read-ahead

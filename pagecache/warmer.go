@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/internal/diskpolicy"
 )
 
 // File is a file whose ranges a Warmer loads and drops. Any goroutine may call its methods.
@@ -52,7 +54,7 @@ type Config struct {
 	// MaxReaders limits the tracked readers of cold files; default 4096. With more readers, each
 	// range may be treated as the first range of a new reader.
 	MaxReaders int
-	// DisablePacing turns off the pacer, so reads are not spaced out when they slow down commits.
+	// DisablePacing says that reads are not spaced out when they slow down commits.
 	// The in-flight limits and the short wait for a running commit still apply.
 	DisablePacing bool
 
@@ -119,9 +121,9 @@ func NewWarmer(cfg Config) *Warmer {
 	return w
 }
 
-// Commits returns the Commits of the device that holds dir. The code that syncs files in dir must
-// report its syncs there. If the device cannot be determined, Commits returns nil and an error.
-func (w *Warmer) Commits(dir string) (*Commits, error) {
+// Sampler returns the sampler of the device that holds dir. The code that syncs files in dir must
+// report its syncs there. If the device cannot be determined, Sampler returns nil and an error.
+func (w *Warmer) Sampler(dir string) (*diskpolicy.Sampler, error) {
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
@@ -134,14 +136,16 @@ func (w *Warmer) Commits(dir string) (*Commits, error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return &w.deviceLocked(id).commits, nil
+	return w.deviceLocked(id).sampler, nil
 }
 
 func (w *Warmer) deviceLocked(id uint64) *device {
 	d := w.devices[id]
 	if d == nil {
-		d = &device{}
-		d.commits.now, d.commits.unpaced = w.cfg.now, w.cfg.DisablePacing
+		d = &device{sampler: diskpolicy.NewSampler(w.cfg.now)}
+		if w.cfg.DisablePacing {
+			d.sampler.DisablePacing()
+		}
 		w.devices[id] = d
 	}
 	return d
@@ -228,11 +232,11 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 		w.resident.Add(1)
 		return true
 	}
-	s.file, s.keep, s.purpose = r.File, keep, forConsumer
+	s.file, s.keep, s.purpose = r.File, keep, diskpolicy.ForConsumer
 	if r.ForReplica {
-		s.purpose = forReplica
+		s.purpose = diskpolicy.ForReplica
 	} else if sequential && r.LogEnd > s.logEnd {
-		s.dev.commits.grown(r.LogEnd - s.logEnd)
+		s.dev.sampler.Grown(r.LogEnd - s.logEnd)
 	}
 	s.logEnd = r.LogEnd
 	if warmed && sequential && r.Off+int64(r.N) > s.next {

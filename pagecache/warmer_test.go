@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"kserver/internal/diskpolicy"
 )
 
 const mib = 1 << 20
@@ -224,14 +226,14 @@ func TestBudgetHoldsUnderAThousandReaders(t *testing.T) {
 				stop := make(chan struct{})
 				var commits, wg sync.WaitGroup
 				if tt.commits {
-					d.commits.End(d.commits.Begin(0), 0)
+					commit(d.sampler, 0)
 					commits.Go(func() {
 						for {
 							select {
 							case <-stop:
 								return
-							case <-time.After(sharedFor / 2):
-								d.commits.End(d.commits.Begin(0), 0)
+							case <-time.After(50 * time.Millisecond):
+								commit(d.sampler, 0)
 							}
 						}
 					})
@@ -316,14 +318,13 @@ func TestFailedReadWakesAndIsForgotten(t *testing.T) {
 // Reads yield to commits, but not indefinitely.
 func TestReadsYieldToCommits(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
-		c := &r.deviceLocked(1).commits
-		c.pace = fastPacer
+		c := r.deviceLocked(1).sampler
 		f := r.newFile(10)
 		rd := r.reader(f)
 		rd.off = mib // a reader that starts here gets no readahead
 		began := time.Now()
-		c.Begin(0)
-		time.AfterFunc(300*time.Microsecond, func() { c.End(began, 0) })
+		c.Begin()
+		time.AfterFunc(300*time.Microsecond, func() { c.End(0) })
 		rd.ask(pieceBytes)
 		if took := time.Since(began); took != 300*time.Microsecond+pieceTime {
 			t.Errorf("a read beside a commit of 300 us took %v", took)
@@ -331,35 +332,29 @@ func TestReadsYieldToCommits(t *testing.T) {
 		rd = r.reader(r.newFile(10))
 		rd.off = mib
 		began = time.Now()
-		c.Begin(0)
+		c.Begin()
 		rd.ask(pieceBytes)
-		if took := time.Since(began); took != commitYield+pieceTime {
+		if took := time.Since(began); took != diskpolicy.CommitYield+pieceTime {
 			t.Errorf("a read beside a commit without end took %v", took)
 		}
-		c.End(began, 0)
-		if s := r.Stats(); s.Yields < 2 || s.Yielded < 300*time.Microsecond+commitYield {
+		c.End(0)
+		if s := r.Stats(); s.Yields < 2 || s.Yielded < 300*time.Microsecond+diskpolicy.CommitYield {
 			t.Errorf("%+v", s)
 		}
-		var none *Commits
-		none.End(none.Begin(0), 0)
 	})
 }
 
-// After a very slow commit, reads are spaced out unless pacing is disabled.
-func TestDisablePacing(t *testing.T) {
+// Commits that stay slow pause the reads, unless pacing is disabled.
+func TestLateCommitsSlowReads(t *testing.T) {
 	for _, disabled := range []bool{false, true} {
 		bubble(t, Config{DisablePacing: disabled}, func(r *rig) {
-			c := &r.deviceLocked(1).commits
-			c.pace = fastPacer
-			c.End(c.Begin(0), 0)
-			c.yield(pieceBytes, forUpkeep)
-			c.End(c.Begin(90*time.Millisecond), 0)
-			var waited time.Duration
-			for range 10 {
-				waited += c.yield(pieceBytes, forUpkeep)
+			for _, took := range []time.Duration{0, 40 * time.Millisecond, 40 * time.Millisecond} {
+				commit(r.deviceLocked(1).sampler, took)
 			}
-			if (waited == 0) != disabled {
-				t.Errorf("DisablePacing=%v: 10 reads waited for %v", disabled, waited)
+			began := time.Now()
+			r.reader(r.newFile(10)).through(10*mib, 0)
+			if took := time.Since(began); (took < 100*time.Millisecond) != disabled {
+				t.Errorf("DisablePacing=%v: 10 MiB took %v", disabled, took)
 			}
 		})
 	}
@@ -374,9 +369,8 @@ func TestLessInFlightBesideCommits(t *testing.T) {
 			t.Errorf("%d bytes at a time alone", r.disk.most)
 		}
 		r.disk.most = 0
-		c := &r.deviceLocked(1).commits
-		c.pace = fastPacer
-		c.End(c.Begin(0), 0)
+		c := r.deviceLocked(1).sampler
+		commit(c, 0)
 		r.reader(r.newFile(20)).through(20*mib, 0)
 		r.settle()
 		if r.disk.most != 512<<10 {
@@ -525,57 +519,12 @@ func TestReadyAllocatesNothing(t *testing.T) {
 	}
 }
 
-// fastPacer has found that its device is fast.
-var fastPacer = pacer{rate: 1e12, alone: service{latency: 1e-4}}
-
-// A commit that stalls during reads slows the reads down.
-func TestLateCommitSlowsReads(t *testing.T) {
-	const stall = period
-	for name, commit := range map[string]func(*Commits){
-		"at the device": func(c *Commits) {
-			began := c.Begin(0)
-			time.Sleep(stall)
-			c.End(began, 0)
-		},
-		"before it began": func(c *Commits) { c.End(c.Begin(stall), 0) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, Config{}, func(r *rig) {
-				c := &r.deviceLocked(1).commits
-				c.pace = fastPacer
-				c.End(c.Begin(0), 0)
-				r.reader(r.newFile(10)).through(10*mib, 0)
-				commit(c)
-				began := time.Now()
-				r.reader(r.newFile(10)).through(10*mib, 0)
-				if took := time.Since(began); took < period || took > period+10*ms {
-					t.Errorf("20 reads took %v", took)
-				}
-			})
-		})
-	}
-}
-
-// Background work in small pieces is paced like reads of the same total size.
-func TestShare(t *testing.T) {
-	bubble(t, Config{}, func(r *rig) {
-		c := &r.deviceLocked(1).commits
-		c.pace = fastPacer
-		share := func() time.Duration {
-			began := time.Now()
-			for range 10 << 10 {
-				c.Share(1 << 10)
-			}
-			return time.Since(began)
-		}
-		if c.End(c.Begin(0), 0); share() != 0 {
-			t.Error("it waits although no commit is late")
-		}
-		c.End(c.Begin(time.Second), 0)
-		if took := share(); took < 15*ms {
-			t.Errorf("after a late commit, 10 MiB took %v", took)
-		}
-	})
+// commit reports a commit of 8 MiB that takes so long.
+func commit(s *diskpolicy.Sampler, took time.Duration) {
+	s.Begin()
+	time.Sleep(took)
+	s.Wrote(max(took, 1), 0)
+	s.End(8 * mib)
 }
 
 // A consumer earns credit only from the growth of its own log, and none while the device is saturated.
@@ -584,15 +533,16 @@ func TestConsumerCreditFollowsItsLog(t *testing.T) {
 		growth int64
 		commit time.Duration
 		outrun bool
-	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, period, false}} {
+	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, 100 * time.Millisecond, false}} {
 		bubble(t, Config{}, func(r *rig) {
-			f, commits := r.newFile(100), &r.deviceLocked(1).commits
+			f, commits := r.newFile(100), r.deviceLocked(1).sampler
 			for i := range int64(2) {
-				commits.End(commits.Begin(c.commit), 8*mib)
-				commits.End(commits.Begin(0), 0) // a saturated device has quick commits too
+				for _, took := range []time.Duration{0, c.commit, c.commit} {
+					commit(commits, took)
+				}
 				r.Ready(Range{File: f, ID: f.id, FD: int(f.id), Off: i * mib, N: mib, Size: f.size, LogEnd: 100*mib + i*c.growth}, func() {})
 			}
-			if got := commits.outrun(forConsumer); got != c.outrun {
+			if got := commits.Outrun(diskpolicy.ForConsumer); got != c.outrun {
 				t.Errorf("%+v: outrun is %v", c, got)
 			}
 			r.settle()

@@ -14,11 +14,11 @@ func (w *Warmer) startLocked(d *device) {
 
 func (w *Warmer) takeLocked(d *device) (job, bool) {
 	extra := int64(d.rate * readTime.Seconds())
-	shared := len(d.waiting) > 0 && d.commits.shared()
+	shared := len(d.waiting) > 0 && d.sampler.Shared()
 	if shared && w.cfg.DisablePacing { // only the short queue protects the commits
 		extra = 0
 	}
-	if shared && !d.commits.outrun(d.waiting[0].purpose) {
+	if shared && !d.sampler.Outrun(d.waiting[0].purpose) {
 		return d.take(w.cfg.InFlightBytes+extra, jobPieces)
 	}
 	return d.take(w.cfg.AloneInFlightBytes+extra, aloneJobPieces)
@@ -28,14 +28,11 @@ func (w *Warmer) takeLocked(d *device) (job, bool) {
 // reached.
 func (w *Warmer) work(d *device, j job) {
 	for ok := true; ok; {
-		if took := d.commits.yield(j.bytes(), j.purpose); took > 0 {
+		if took := d.sampler.Yield(j.bytes(), j.purpose); took > 0 {
 			w.yields.Add(1)
 			w.yielded.Add(int64(took))
 		}
-		var loaded [aloneJobPieces]bool
-		var err error
-		fetched := w.cfg.disk.fetched(func() { loaded, err = w.load(d, &j) })
-		d.commits.settle(j.bytes(), fetched, j.purpose)
+		loaded, err := w.load(d, &j)
 		w.mu.Lock()
 		wakes := w.doneLocked(d, &j, loaded, err)
 		drop := w.takePassedLocked(d)

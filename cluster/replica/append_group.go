@@ -8,7 +8,9 @@ import "kserver/engine"
 //
 // The zero value is ready to use. A group is not safe for concurrent use.
 type AppendGroup struct {
-	// Delayable lets the commit round wait a little for other appends; see package commitdelay.
+	// Loop, if not nil, is the event loop that waits for the acknowledgements. It does the commit round itself.
+	Loop engine.EventLoop
+	// Delayable lets it wait a little for other appends; see package commitdelay.
 	Delayable bool
 
 	commits    engine.CommitGroup
@@ -35,11 +37,7 @@ func (g *AppendGroup) added(bytes int) {
 
 // Flush starts the commit and the replication of the appends so far. It does not block.
 func (g *AppendGroup) Flush() {
-	if g.Delayable {
-		g.commits.CommitDelayed()
-	} else {
-		g.commits.Commit()
-	}
+	g.commits.CommitOn(g.Loop, g.Delayable)
 	for _, p := range g.replicated {
 		p.followers.Signal()
 	}

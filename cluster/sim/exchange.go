@@ -163,6 +163,9 @@ func (x *exchange) HasMemory(int64) bool { return true }
 // Hold implements handlers.Responder.
 func (x *exchange) Hold(body []byte) []byte { return bytes.Clone(body) }
 
+// Loop implements handlers.Responder. A stepped engine has its own.
+func (x *exchange) Loop() engine.EventLoop { return nil }
+
 // Attempt implements handlers.Responder. Like an event loop, it sometimes skips the work.
 func (x *exchange) Attempt(work, then func()) {
 	if x.c.r.w.savesHandOff() {

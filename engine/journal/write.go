@@ -21,7 +21,7 @@ type Writer struct {
 	buffer  []byte // the encoded frame, in whole blocks
 }
 
-// source is where the bytes of an entry come from. Write sets all fields but file.
+// source is where the bytes of an entry come from. Encode sets all fields but file.
 type source struct {
 	file  io.ReaderAt
 	entry *Entry
@@ -72,12 +72,21 @@ func (w *Writer) Fits(name string, n int, payload, maxBytes int64) bool {
 // Empty reports whether no entry was added since Begin.
 func (w *Writer) Empty() bool { return len(w.table) == 0 }
 
-// ErrSegmentRead marks an error of Write that does not come from the journal's file.
+// ErrSegmentRead marks an error of Encode.
 var ErrSegmentRead = errors.New("read of a segment")
 
-// Write copies the entries' bytes from their segments, on at most threads goroutines, and stores the
-// frame at position off of f, with one write. frame is the result of Frame, or has no entries.
+// Write encodes a frame, and stores it at position off of f with one write.
 func (w *Writer) Write(frame *Frame, f vfs.File, off int64, threads int) error {
+	encoded, err := w.Encode(frame, threads)
+	if err == nil {
+		_, err = f.WriteAt(encoded, off)
+	}
+	return err
+}
+
+// Encode returns the blocks of a frame, valid until the next call. It copies the entries' bytes from their segments, on at most
+// threads goroutines. frame is the result of Frame, or has no entries.
+func (w *Writer) Encode(frame *Frame, threads int) ([]byte, error) {
 	size := int(frame.Size())
 	if len(w.buffer) < size {
 		w.buffer = vfs.BlockBuffer(max(2*len(w.buffer), size))
@@ -91,11 +100,10 @@ func (w *Writer) Write(frame *Frame, f vfs.File, off int64, threads int) error {
 	parallel.Each(threads, sources, (*source).read)
 	for i := range sources {
 		if s := &sources[i]; s.err != nil {
-			return fmt.Errorf("%w: %s-%d: %w", ErrSegmentRead, s.entry.Name, s.entry.Base, s.err)
+			return nil, fmt.Errorf("%w: %s-%d: %w", ErrSegmentRead, s.entry.Name, s.entry.Base, s.err)
 		}
 	}
 	clear(w.buffer[at:size])
 	frame.encode(w.buffer)
-	_, err := f.WriteAt(w.buffer[:size], off)
-	return err
+	return w.buffer[:size], nil
 }

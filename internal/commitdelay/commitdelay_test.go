@@ -76,13 +76,3 @@ func TestALightLoadIsNotDelayed(t *testing.T) {
 		}
 	}
 }
-
-func TestAClockThatIsSetBackDelaysNoLonger(t *testing.T) {
-	var r Rounds
-	now := time.Unix(1000, 0)
-	r.Began(now, 0, true)
-	r.Began(now, 1000, true)
-	if d := r.Delay(now.Add(-time.Hour)); d != Interval {
-		t.Errorf("delay of %v", d)
-	}
-}

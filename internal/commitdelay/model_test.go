@@ -48,15 +48,16 @@ type event struct {
 
 // model is a log directory with its producers, in virtual time.
 type model struct {
-	sync    time.Duration // how long a round takes, about
-	delays  bool          // false: every round begins at once
-	random  *rand.Rand
-	now     time.Duration
-	events  []event // earliest first
-	timing  Rounds
-	rounds  int
-	queue   []request
-	running bool
+	sync      time.Duration // how long a round takes, about
+	delays    bool          // false: every round begins at once
+	random    *rand.Rand
+	now       time.Duration
+	events    []event // earliest first
+	timing    Rounds
+	notBefore time.Time
+	rounds    int
+	queue     []request
+	running   bool
 
 	urgent, delayable bool // the queue has such a request
 }
@@ -135,12 +136,12 @@ func (m *model) commit() {
 	if m.running || len(m.queue) == 0 {
 		return
 	}
-	if delay := m.timing.Delay(m.time()); delay > 0 && !m.urgent {
+	if delay := m.notBefore.Sub(m.time()); delay > 0 && !m.urgent {
 		m.after(delay, m.commit)
 		return
 	}
 	round := m.queue
-	m.timing.Began(m.time(), len(round), m.delayable)
+	m.notBefore = m.timing.Began(m.time(), len(round), m.delayable)
 	m.queue, m.urgent, m.delayable, m.running = nil, false, false, true
 	m.rounds++
 	took := m.sync + m.exponential(m.sync/8)

@@ -16,22 +16,16 @@ type Rounds struct {
 	began time.Time // of the last round
 	// load is the number of requests in the last loadIntervals, as a moving sum.
 	load float64
-	// delayable is set if the last round had a request that may be delayed. Otherwise the next one probably has none either.
-	delayable bool
 }
 
-// Began notes a round that takes so many requests. delayable says whether any of them may be delayed.
-func (r *Rounds) Began(now time.Time, requests int, delayable bool) {
+// Began notes a round that takes so many requests, and returns the earliest time for the next, or zero. A request that may not be
+// delayed ends that wait. delayable says whether any of this round's may be; otherwise the next one probably has none either.
+func (r *Rounds) Began(now time.Time, requests int, delayable bool) (next time.Time) {
 	const span = float64(loadIntervals * Interval)
 	elapsed := float64(max(now.Sub(r.began), 0))
-	r.load = (r.load + float64(requests)) * span / (span + elapsed)
-	r.began, r.delayable = now, delayable
-}
-
-// Delay returns how long the next round should wait for more requests. A request that may not be delayed ends that wait.
-func (r *Rounds) Delay(now time.Time) time.Duration {
-	if !r.delayable || r.load < minShared*loadIntervals {
-		return 0
+	r.began, r.load = now, (r.load+float64(requests))*span/(span+elapsed)
+	if !delayable || r.load < minShared*loadIntervals {
+		return time.Time{}
 	}
-	return min(max(Interval-now.Sub(r.began), 0), Interval)
+	return now.Add(Interval)
 }

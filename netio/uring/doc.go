@@ -2,16 +2,15 @@
 // submission entries, completions, provided-buffer rings, and a check whether io_uring is
 // available.
 //
-// It knows nothing of sockets, connections or logs; netio and the engine's
-// committer build on it. It also has the few other system calls that need package unsafe.
+// It knows nothing of sockets, connections or logs; netio builds on it.
+// It also has the few other system calls that need package unsafe.
 //
 //	SQE()    -> Prep...()  fill entries, nothing is sent
 //	Wait()                 one system call: submit all, wait, run completions
 //	Next()                 take completions one by one
 //
 // A Ring belongs to one thread. The goroutine that calls New must first lock itself to its thread,
-// and must make every later call, including Close. With Options.AnyThread, any thread may make the
-// calls, but they must be serialised. Submitting and waiting do not allocate.
+// and must make every later call, including Close. Submitting and waiting do not allocate.
 //
 // Memory that the kernel accesses after a call has returned (the buffers of receives, sends and
 // reads) must be outside the Go heap and stay mapped until the completion. Map returns such memory.

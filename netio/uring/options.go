@@ -11,7 +11,7 @@ const (
 	maxEntries       = 1 << 15 // IORING_MAX_ENTRIES
 )
 
-// Options sets the size of a ring and which threads may use it. The zero value suits an event loop.
+// Options sets the size of a ring. The zero value suits an event loop.
 type Options struct {
 	// Entries is the number of submission entries, rounded up to a power of two by the kernel. A
 	// full queue is submitted early. Default 256, at most 32768.
@@ -19,8 +19,6 @@ type Options struct {
 	// CQEntries is the number of completion entries, at least Entries. The kernel keeps completions
 	// that do not fit in a slower overflow list. Default 4096.
 	CQEntries uint32
-	// AnyThread allows calls from any thread, one at a time. It disables the faster single-issuer setup.
-	AnyThread bool
 }
 
 func (o *Options) ensureDefaults() error {
@@ -40,15 +38,11 @@ func (o *Options) ensureDefaults() error {
 
 // setups returns the sets of setup flags to try, best first. A kernel rejects unknown flags with EINVAL.
 func (o *Options) setups() []uint32 {
-	s := []uint32{
+	return []uint32{
 		SetupCQSize | SetupSubmitAll | SetupSingleIssuer | SetupDeferTaskrun, // Linux 6.1
 		SetupCQSize | SetupSubmitAll | SetupCoopTaskrun,                      // Linux 5.19
 		SetupCQSize, // Linux 5.5
 	}
-	if o.AnyThread {
-		return s[1:]
-	}
-	return s
 }
 
 // Counters holds a ring's statistics since its creation.

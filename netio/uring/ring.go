@@ -68,10 +68,8 @@ func New(o Options) (*Ring, error) {
 	if err := r.mapQueues(&p); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
-	if !o.AnyThread {
-		if err := r.registerSelf(); err != nil {
-			return nil, errors.Join(err, r.Close())
-		}
+	if err := r.registerSelf(); err != nil {
+		return nil, errors.Join(err, r.Close())
 	}
 	return r, nil
 }

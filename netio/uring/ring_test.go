@@ -384,7 +384,7 @@ func TestAccept(t *testing.T) {
 }
 
 func TestReadWriteSyncAdvise(t *testing.T) {
-	r := newRing(t, Options{AnyThread: true})
+	r := newRing(t, Options{})
 	f, err := os.Create(filepath.Join(t.TempDir(), "f"))
 	if err != nil {
 		t.Fatal(err)
@@ -413,42 +413,6 @@ func TestReadWriteSyncAdvise(t *testing.T) {
 	})
 	if c.Res != 16 || string(p[4096+5:4096+16]) != "hello, disk" {
 		t.Fatalf("read: %+v %q", c, p[4096:4096+16])
-	}
-}
-
-func TestSyncAll(t *testing.T) {
-	r := newRing(t, Options{Entries: 8, CQEntries: 16})
-	const n = 300 // more than a round
-	dir := t.TempDir()
-	var fds []int
-	for i := range n {
-		f, err := os.Create(filepath.Join(dir, fmt.Sprint(i)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		if i < 20 {
-			if _, err := f.WriteString("x"); err != nil {
-				t.Fatal(err)
-			}
-		}
-		fds = append(fds, int(f.Fd()))
-	}
-	fds[7], fds[290] = -1, eventfd(t) // closed; cannot be synced
-	errs := make([]error, n)
-	for range 2 {
-		if err := r.SyncAll(fds, errs); err != nil {
-			t.Fatal(err)
-		}
-		for i, err := range errs {
-			want := map[int]error{7: unix.EBADF, 290: unix.EINVAL}[i]
-			if !errors.Is(err, want) {
-				t.Errorf("file %d: %v, want %v", i, err, want)
-			}
-		}
-	}
-	if err := r.SyncAll(nil, nil); err != nil {
-		t.Error(err)
 	}
 }
 

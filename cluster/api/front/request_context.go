@@ -77,6 +77,9 @@ func (x *requestContext) run(api *handlers.API) {
 // Post implements handlers.Responder.
 func (x *requestContext) Post(f func()) { x.loop.Post(func() { x.call(f) }) }
 
+// Loop implements handlers.Responder.
+func (x *requestContext) Loop() engine.EventLoop { return x.loop }
+
 // call runs a handler's callback on the loop.
 func (x *requestContext) call(f func()) {
 	x.guard(f)

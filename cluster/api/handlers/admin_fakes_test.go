@@ -134,6 +134,7 @@ func (r *adminResponder) Close(err error)                         { r.done <- er
 func (r *adminResponder) ChargeMemory(int64)                      {}
 func (r *adminResponder) HasMemory(int64) bool                    { return true }
 func (r *adminResponder) Hold(body []byte) []byte                 { return body }
+func (r *adminResponder) Loop() engine.EventLoop                  { return nil }
 func (r *adminResponder) Attempt(_, then func())                  { then() }
 func (r *adminResponder) Proceed()                                {}
 

@@ -35,6 +35,7 @@ func (local) Send()                               { panic(errLocal) }
 func (local) ChargeMemory(int64)                  {}
 func (local) HasMemory(int64) bool                { return true }
 func (local) Hold(body []byte) []byte             { return body }
+func (local) Loop() engine.EventLoop              { return nil }
 func (local) Attempt(_, then func())              { then() }
 func (local) Proceed()                            {}
 func (local) NoResponse()                         { panic(errLocal) }

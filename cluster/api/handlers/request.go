@@ -23,6 +23,8 @@ import (
 type Responder interface {
 	// Post schedules f on the connection's event loop. Any goroutine may call it.
 	Post(f func())
+	// Loop returns that loop, or nil if it is none that can use files. Any goroutine may call it.
+	Loop() engine.EventLoop
 	// Await sets two callbacks, which run on the loop: due after Due is called, and late when d has
 	// passed. Neither runs after the request has ended. If late runs first, due still follows if Due
 	// was called meanwhile. Call Await at most once per request.

@@ -13,7 +13,6 @@ type Runner interface {
 	NewGroup() Group
 	// NewLoop returns a loop that calls turn after each Wake, again and again until it returns false.
 	NewLoop(turn func() (more bool)) Loop
-	NewDelay() Delay
 	// Threads returns how many goroutines may share a job that could use the wanted number.
 	Threads(wanted int) int
 	// Sleep waits for something outside the process, which follows no injected clock.
@@ -26,9 +25,14 @@ type Group interface {
 	Wait()
 }
 
-// Loop runs one turn at a time, from Start until Stop. Its Group is for the I/O that a turn leaves in flight.
+// Loop runs one turn at a time, from Start until Stop.
 type Loop interface {
-	Group
+	// Go runs I/O that a turn leaves in flight.
+	Go(f func())
+	// Complete must be called before waiting for that I/O. If no other goroutine will do it, the caller does.
+	Complete()
+	// EventLoop returns the event loop that may work in this loop's place, given the caller's. Both may be nil. A simulation has its own.
+	EventLoop(callers EventLoop) EventLoop
 	Start()
 	// Wake never blocks, and may be called under any lock.
 	Wake()
@@ -58,7 +62,6 @@ func (Goroutines) Threads(wanted int) int { return wanted }
 func (Goroutines) Sleep(d time.Duration) { time.Sleep(d) }
 
 type loop struct {
-	sync.WaitGroup
 	turn    func() bool
 	wake    chan struct{}
 	stopped atomic.Bool
@@ -81,6 +84,12 @@ func (l *loop) Wake() {
 	default:
 	}
 }
+
+func (l *loop) Go(f func()) { go f() }
+
+func (l *loop) Complete() {}
+
+func (l *loop) EventLoop(callers EventLoop) EventLoop { return callers }
 
 func (l *loop) Drive() {}
 

@@ -34,7 +34,7 @@ func TestInFlight(t *testing.T) {
 	}
 	s.Step()
 	complete[1]()
-	loop.Wait()
+	loop.Complete()
 	complete[0]()
 	if !slices.Equal(order, []int{1, 0, 2}) {
 		t.Errorf("completed in the order %v", order)

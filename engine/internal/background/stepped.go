@@ -13,7 +13,7 @@ import (
 type Stepped struct {
 	// Executor, if set, runs Step whenever work is pending.
 	Executor serial.Executor
-	// InFlight, if set, gets the functions of each Loop's Group instead of Step. It may call them at any time and in any order.
+	// InFlight, if set, gets the I/O that each Loop leaves in flight instead of Step. It may call them at any time and in any order.
 	// The call does nothing if a caller has had to wait for the function.
 	InFlight func(complete func())
 	// TakesHelp answers Loop.TakesHelp; nil means false.
@@ -117,6 +117,16 @@ type steppedLoop struct {
 	*steppedGroup
 	turn    func() bool
 	running atomic.Bool
+	event   *steppedEventLoop // nil until it is needed
+}
+
+func (l *steppedLoop) Complete() { l.Wait() }
+
+func (l *steppedLoop) EventLoop(EventLoop) EventLoop {
+	if l.event == nil {
+		l.event = &steppedEventLoop{work: l.s.newGroup(nil), inFlight: l.steppedGroup}
+	}
+	return l.event
 }
 
 func (l *steppedLoop) Start() {
@@ -127,7 +137,7 @@ func (l *steppedLoop) Start() {
 func (l *steppedLoop) Wake() { l.s.stepLater() }
 
 func (l *steppedLoop) Drive() {
-	for l.turn() || l.runOldest() {
+	for l.turn() || l.runOldest() || l.event != nil && l.event.work.runOldest() {
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
+	"kserver/internal/diskpolicy"
 )
 
 // testLog is an Owner with one segment.
@@ -21,14 +22,17 @@ type testLog struct {
 	tp      ondisk.TopicPartition
 	segment *segment.Segment
 	appends int64
+	busy    bool
 }
 
 func (l *testLog) TopicPartition() ondisk.TopicPartition { return l.tp }
 func (l *testLog) TopicID() ([16]byte, bool)             { return [16]byte{1}, true }
-func (l *testLog) Freeze() Frozen                        { return Frozen{End: l.appends, Dir: l.segment.Dir()} }
-func (l *testLog) Thaw()                                 {}
-func (l *testLog) Committed()                            {}
-func (l *testLog) NeedsOwnDevice() bool                  { return false }
+func (l *testLog) Freeze(wait bool) (Frozen, bool) {
+	return Frozen{End: l.appends, Dir: l.segment.Dir()}, wait || !l.busy
+}
+func (l *testLog) Thaw()                {}
+func (l *testLog) Committed()           {}
+func (l *testLog) NeedsOwnDevice() bool { return false }
 
 // bench is a committer with some logs.
 type bench struct {
@@ -60,7 +64,7 @@ func newEmptyBench(t *testing.T, fsys vfs.FS, logs int, journalBytes int64) *ben
 	}
 	env.FS = disk.NewFS(b.fault, env, "/data", func() {})
 	b.Committer = New(disk.New(env, "/data", func() {}), Config{
-		SyncThreads: 1, Threads: func(int) int { return 1 }, OnFailed: func(error) {},
+		Device: diskpolicy.NewSampler(env.Clock.Now), EventLoops: true, SyncThreads: 1, Threads: func(int) int { return 1 }, OnFailed: func(error) {},
 		JournalBytes: journalBytes, JournalAfter: 1, Crowded: func(int) bool { return false },
 		JournalPlace: func() journal.Place { return journal.Place{LogDir: "/data"} }, NewID: func() [16]byte { return [16]byte{2} },
 	})
@@ -139,7 +143,7 @@ func TestFlushIsPaced(t *testing.T) {
 			busy, most = busy+1, max(most, before.done-done)
 		}
 	}
-	if busy < 9 || most > maxStepSyncs {
+	if busy < 9 || most > diskpolicy.MaxStepSyncs {
 		t.Errorf("three flushes ran after %d rounds, with up to %d logs each time", busy, most)
 	}
 }
@@ -159,7 +163,7 @@ func TestFlushDoesNotChaseACachedLog(t *testing.T) {
 // The kernel reports a failed write only once. If a round gets the error, a flush must not take its own sync for a success.
 func TestFailedSyncKeepsTheJournal(t *testing.T) {
 	b := newBench(t, 2, 1<<20)
-	b.append(3*MinSyncBytes, b.logs[0]) // too large for the journal
+	b.append(3*diskpolicy.MinSyncBytes, b.logs[0]) // too large for the journal
 	b.fault.AddRule(vfs.Rule{Op: vfs.OpSync, Glob: "/data/t-0/*.log", Count: 1, Err: syscall.EIO})
 	b.Turn()
 	b.keeper.flushStep(false) // it began before the directory failed
@@ -170,7 +174,8 @@ func TestFailedSyncKeepsTheJournal(t *testing.T) {
 
 // Data that is durable only in the journal is written back gradually, not all at once when the journal is flushed.
 func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
-	for batch, enough := range map[int64]int64{4 << 10: minWritebackBytes, 24 << 10: writebackRounds * 24 << 10} {
+	for _, batch := range []int64{4 << 10, 24 << 10} {
+		enough := diskpolicy.Policy{}.WritebackBytes(batch)
 		b, most := newBench(t, 2, MinJournalFiles<<20), int64(0)
 		for range 2 * enough / batch {
 			b.append(batch, b.logs...)

@@ -3,23 +3,21 @@ package commit
 import (
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/journal"
-	"kserver/internal/machine"
-	"kserver/pagecache"
+	"kserver/internal/diskpolicy"
 )
 
 // Config configures a Committer. No field has a default.
 type Config struct {
-	// Device makes cold reads, compaction and the scrubber yield to rounds. It may be nil.
-	Device *pagecache.Commits
-	// Uring allows syncs by io_uring. Otherwise a round syncs SyncThreads files at a time.
-	Uring       bool
+	// Device watches the directory's device.
+	Device *diskpolicy.Sampler
+	// EventLoops lets event loops do rounds. They use the files' descriptors, and not their methods.
+	EventLoops bool
+	// SyncThreads is how many files the committer syncs at a time.
 	SyncThreads int
 	// Threads returns how many goroutines share a round with so many appends.
 	Threads func(appends int) int
 	// AlwaysOverlap lets rounds overlap as on the slowest device, whatever the latency of this one is.
 	AlwaysOverlap bool
-	// Traffic reads the counters of the directory's block device. It is nil if there is none.
-	Traffic func() (machine.Traffic, error)
 	// MixRounds, if not nil, replaces the budget in tests: it says how many of a round's commits leave the journal.
 	MixRounds func(commits int) int
 	// OnFailed is called once, without a lock, when the directory is offline and no round runs.
@@ -48,7 +46,8 @@ type Owner interface {
 	TopicPartition() ondisk.TopicPartition
 	TopicID() (id [16]byte, ok bool)
 	// Freeze waits for a change of the log that is in progress, and keeps others out until Thaw. No I/O happens in between.
-	Freeze() Frozen
+	// Without wait, it fails if that change may wait for the disk.
+	Freeze(wait bool) (_ Frozen, ok bool)
 	Thaw()
 	// Committed signals that State.End may have risen.
 	Committed()

@@ -5,6 +5,6 @@
 //	                                                |
 //	                               keeper: writeback, sync of the segments, frame freed
 //
-// Lock order: Committer.turnMu, keeper.work, the locks that Owner's methods take, State.mu, the locks of segments. The other
+// Lock order: Committer.excluder, keeper.work, the locks that Owner's methods take, State.mu, the locks of segments. The other
 // locks are leaves. So the owner may hold those locks when it calls a method of State, but not when it waits for the Committer.
 package commit

@@ -6,6 +6,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
+	"kserver/internal/diskpolicy"
 	"kserver/internal/planted"
 )
 
@@ -29,6 +30,14 @@ func (f *journalFlush) behind(journalBytes uint64) (due, overdue bool) {
 	done := float64(f.done) / float64(max(len(f.logs), 1))
 	should, must := flushPace(int64(journalBytes-f.bytes), f.room)
 	return done <= should, done < must
+}
+
+// flushPace tells a flush how far it should be, so that it takes no more of the device than it must. The journal had room
+// bytes when the flush began, and rounds have used some since. The keeper works until the part due is done. If not even
+// the part overdue is, the rounds help.
+func flushPace(used, room int64) (due, overdue float64) {
+	part := float64(used) / float64(max(room, 1))
+	return part / 0.7, (part - 0.2) / 0.7
 }
 
 func (j *commitJournal) flushIsLate() (late bool) {
@@ -77,21 +86,18 @@ func (k *keeper) flushStep(alone bool) bool {
 	if f == nil {
 		return false
 	}
-	logs, full := f.logs[f.done:], false
+	logs := f.logs[f.done:]
 	if !alone {
 		var large *segment.Segment
-		if logs, full, large = nextLogs(logs, j.policy()); large != nil && k.writeBackFirst(f, large) {
+		if logs, large = nextLogs(logs, j.policy()); large != nil && k.writeBackFirst(f, large) {
 			return true
 		}
 	}
-	began := d.Clock.Now()
 	if err := syncJournaled(d, logs, alone); err != nil {
 		_ = d.Fail(fmt.Errorf("flush of the commit journal: %w", err)) // the callers ask the directory
 		return false
 	}
-	took := d.Clock.Now().Sub(began)
 	j.mu.Lock()
-	j.pol = j.pol.afterStep(took, full)
 	f.done += len(logs)
 	over := f.done == len(f.logs)
 	if over {
@@ -122,18 +128,18 @@ func (k *keeper) writeBackFirst(f *journalFlush, s *segment.Segment) bool {
 
 // nextLogs returns the first logs, as many as one step can sync. If even the first has too much to write, it also returns
 // the segment with most of that.
-func nextLogs(logs []*State, p policy) (next []*State, full bool, large *segment.Segment) {
-	syncsLeft, bytesLeft := p.step()
+func nextLogs(logs []*State, p diskpolicy.Policy) (next []*State, large *segment.Segment) {
+	syncsLeft, bytesLeft := p.Step()
 	for i, l := range logs {
 		syncs, bytes, largest := l.flushWork()
 		if i == 0 && largest != nil && largest.AwaitsWriteback() > bytesLeft {
-			return logs[:1], true, largest
+			return logs[:1], largest
 		}
 		if syncsLeft, bytesLeft = syncsLeft-syncs, bytesLeft-bytes; i > 0 && (syncsLeft < 0 || bytesLeft < 0) {
-			return logs[:i], true, nil
+			return logs[:i], nil
 		}
 	}
-	return logs, false, nil
+	return logs, nil
 }
 
 // syncJournaled syncs what the logs have only in the journal. If that is much and alone is set, it syncs the
@@ -155,7 +161,7 @@ func syncJournaled(d *disk.Dir, logs []*State, alone bool) (err error) {
 	case alone && len(targets) > disk.BulkSyncs:
 		err = d.FS.SyncAll(d.Path)
 	default:
-		err = d.Sync(maxStepSyncs, targets...)
+		err = d.Sync(diskpolicy.MaxStepSyncs, targets...)
 	}
 	for i := range flushes {
 		flushes[i].end(err)

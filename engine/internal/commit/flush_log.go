@@ -38,7 +38,7 @@ func (s *State) flushWork() (syncs int, bytes int64, behind *segment.Segment) {
 
 // beginFlush captures the parts of the log that are durable only in the journal.
 func (s *State) beginFlush() (f flush) {
-	at := s.owner.Freeze()
+	at, _ := s.owner.Freeze(true)
 	defer s.owner.Thaw()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"kserver/engine/internal/disk"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
+	"kserver/internal/diskpolicy"
 	"kserver/internal/planted"
 )
 
@@ -30,6 +31,7 @@ import (
 type commitJournal struct {
 	d         *disk.Dir
 	cfg       *Config
+	device    *diskpolicy.Sampler // of the frames
 	onBroken  func()
 	maxFiles  int
 	fileBytes int64
@@ -40,8 +42,7 @@ type commitJournal struct {
 	// failed is set when the journal's own device has failed. There is then no journal until the next startup.
 	failed atomic.Bool
 
-	mu       sync.Mutex // leaf lock
-	pol      policy
+	mu       sync.Mutex     // leaf lock
 	store    *journal.Store // used with keeper.work held
 	files    []*journalFile
 	current  int      // index of the file being written
@@ -85,7 +86,9 @@ func newCommitJournal(d *disk.Dir, cfg *Config, onBroken func()) *commitJournal 
 	n := min(max(MinJournalFiles, limit/journalFileBytes), journal.MaxFiles)
 	j := &commitJournal{d: d, cfg: cfg, onBroken: onBroken, fileBytes: limit / n / journal.BlockBytes * journal.BlockBytes, tail: 1}
 	j.maxFiles = cmp.Or(cfg.JournalFiles, int(n))
-	j.pol.away = j.isAway()
+	if j.device = cfg.Device; j.isAway() {
+		j.device = diskpolicy.NewJournalSampler(d.Clock.Now)
+	}
 	return j
 }
 
@@ -99,18 +102,7 @@ func (j *commitJournal) isAway() bool { return j.cfg.JournalDir != "" }
 
 func (j *commitJournal) maxFrame() int64 { return min(maxJournalFrame, j.fileBytes) }
 
-func (j *commitJournal) policy() policy {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.pol
-}
-
-// observe updates the policy.
-func (j *commitJournal) observe(next func(policy) policy) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.pol = next(j.pol)
-}
+func (j *commitJournal) policy() diskpolicy.Policy { return j.device.Policy() }
 
 // reusable reports whether a file may be overwritten. The newest durable frame always stays, to prove that the journal is
 // not an old copy. mu is held.

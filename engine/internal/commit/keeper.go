@@ -119,7 +119,7 @@ func (j *commitJournal) due() journalTask {
 	}
 	size := int64(len(j.files)) * j.fileBytes
 	short := j.room() < max(size/2, j.fileBytes)
-	small := len(j.files) < MinJournalFiles || size < j.pol.journalBytes(max(len(j.unsynced), j.flushed))
+	small := len(j.files) < MinJournalFiles || size < j.policy().JournalBytes(max(len(j.unsynced), j.flushed))
 	frees := func(f *journalFile) bool { return f != j.files[j.current] && j.synced < f.newest && f.newest < j.seq }
 	switch {
 	case crowded && j.synced < j.seq:

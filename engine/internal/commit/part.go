@@ -1,12 +1,10 @@
 package commit
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
-	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 )
@@ -14,6 +12,7 @@ import (
 // part is one log's part of a commit round.
 type part struct {
 	log        *State
+	captured   bool
 	end        int64              // the offset that the round makes durable; guarded by log.mu, because a truncation lowers it
 	earlier    *part              // the log's part of the previous round, while that runs; guarded by log.mu
 	ranges     []dirtyRange       // what was written since the last round
@@ -36,11 +35,17 @@ type dirtyRange struct {
 }
 
 // begin captures everything written to c.log so far. The captured segments stay pinned until complete
-// or release.
-func (c *part) begin() {
+// or release. Without wait, it returns false if the log is busy.
+func (c *part) begin(wait bool) bool {
+	if c.captured {
+		return true
+	}
 	l := c.log
-	at := l.owner.Freeze()
-	*c = part{log: l, end: at.End, ranges: c.ranges[:0], segments: c.segments[:0], dir: at.Dir}
+	at, ok := l.owner.Freeze(wait)
+	if !ok {
+		return false
+	}
+	*c = part{log: l, captured: true, end: at.End, ranges: c.ranges[:0], segments: c.segments[:0], dir: at.Dir}
 	l.capture(c)
 	l.owner.Thaw()
 	c.suspended = l.suspensions.Load() > 0 // after the capture; see Suspend
@@ -48,6 +53,8 @@ func (c *part) begin() {
 		c.syncNames, c.syncParent = false, false
 		c.err = ondisk.ErrLogClosed
 	}
+	c.journaled = c.empty()
+	return true
 }
 
 // bytes is how much was written since the last round.
@@ -102,17 +109,6 @@ func (c *part) direct() {
 	l.mu.Unlock()
 }
 
-// targets appends the sync targets that the round needs for this log. The caller ends the sync of each segment.
-func (c *part) targets(t []disk.SyncTarget) []disk.SyncTarget {
-	for _, s := range c.segments {
-		f, err := s.BeginSync()
-		if c.err = cmp.Or(c.err, err); c.err == nil {
-			t = append(t, disk.SyncTarget{File: f})
-		}
-	}
-	return disk.NamesTargets(t, c.dir, c.syncNames, c.syncParent)
-}
-
 // failure returns the error with which this commit fails its round, or nil. A deleted log is no error.
 func (c *part) failure() error {
 	if c.err == nil || errors.Is(c.err, ondisk.ErrLogClosed) {
@@ -134,7 +130,7 @@ func (c *part) complete() {
 	c.log.owner.Committed()
 	for _, r := range c.ranges {
 		if c.journaled { // start writeback between rounds, while the device is idle
-			by.ScheduleWriteback(r.s, by.journal.policy().writebackBytes(r.to-r.from))
+			by.ScheduleWriteback(r.s, by.journal.policy().WritebackBytes(r.to-r.from))
 		} else {
 			r.s.MarkWrittenBack(r.to)
 		}

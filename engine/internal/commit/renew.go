@@ -31,7 +31,7 @@ func (c *Committer) leaveFiles() bool {
 	}
 	j.files[j.current].used = j.fileBytes
 	j.mu.Unlock()
-	if !r.place() {
+	if !r.place(true) {
 		return false
 	}
 	r.write()

@@ -3,63 +3,146 @@ package commit
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/parallel"
+	"kserver/engine/internal/segment"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
 
 // round is one commit round. It makes the writes of its logs durable, and invalidates the journal entries of the
-// logs in invalidations.
+// logs in invalidations. Its steps are
+//
+//	prepare -> for each frame: pack, write, confirm -> sync the other commits' segments -> finish
+//
+// Only a round that needs nothing but one frame writes it while earlier rounds run. A replay stops at the first missing frame, so
+// rounds finish in order.
 type round struct {
-	c             *Committer
-	logs          []*State
-	invalidations []invalidation
-	asked, began  time.Time // when the first log was enqueued, and when the queue was taken
-	dropsJournal  bool      // the journal was broken when the round began
-	spent         bool      // the budget has taken commits out of the journal
-	threads       int       // goroutines that share the work on the logs
+	c    *Committer
+	logs []*State
+	progress
 
-	parts   []part // one for each log
-	syncing time.Time
-	files   int // written or synced
+	parts    []part // one for each log
+	writer   journal.Writer
+	segments []segmentSync     // that the round must sync
+	names    []disk.SyncTarget // likewise
+
+	inFlight atomic.Int32 // operations that an event loop has submitted
+	refused  atomic.Bool  // the kernel has not run one of them
+	wrote    func(ran bool, err error)
+}
+
+// progress is the part of a round that begins anew.
+type progress struct {
+	invalidations []invalidation
+	began         time.Time
+	threads       int     // goroutines that share the work on the logs
+	by            *helper // the event loop whose operations are in flight
+
+	// Guarded by Committer.mu.
+	overlaps bool // see mayBeOverlapped
+	due      bool // see Committer.pause
+	mustWait bool // no event loop can do the next step
+
+	journalReady bool // when the round began
+	dropsJournal bool // the journal was broken then
+	prepared     bool
+	listed       bool      // segments and names are set
+	syncing      time.Time // when they were set, if there are any
+	files        int       // written or synced
+	err          error
 
 	// The journal frame that is due, if frame is not nil.
-	writer   journal.Writer
 	frame    *journal.Frame
 	file     vfs.File
 	position int64
+	writing  time.Time
 	written  bool
 	writeErr error
-	waiting  bool // written, but not the oldest; guarded by Committer.mu
 }
 
-// prepare captures the writes of the logs, and builds the first frame.
-func (r *round) prepare() {
-	j := r.c.journal
-	ready := j.ready.Load() // before the capture; see Suspend
-	r.dropsJournal, r.spent = j.broken.Load(), false
-	r.parts, r.files = slices.Grow(r.parts[:0], len(r.logs))[:len(r.logs)], 0
-	for i, l := range r.logs {
-		r.parts[i].log = l
+// segmentSync is the sync of a pinned segment.
+type segmentSync struct {
+	*segment.Segment
+	done bool
+	err  error
+}
+
+func newRound(c *Committer) *round {
+	r := &round{c: c}
+	r.wrote = func(ran bool, err error) {
+		if ran {
+			r.noteWritten(err)
+		}
+		r.operationEnded(ran)
 	}
-	parallel.Each(r.threads, r.parts, (*part).begin)
-	for i := range r.parts {
-		r.parts[i].journaled = r.parts[i].empty()
+	return r
+}
+
+// start does the steps that need not wait for earlier rounds. With leavesInFlight, the thread does not wait for the frame either.
+func (r *round) start(h *helper, leavesInFlight bool) {
+	c, j := r.c, r.c.journal
+	r.journalReady, r.dropsJournal = j.ready.Load(), j.broken.Load() // before the capture; see Suspend
+	r.parts = slices.Grow(r.parts[:0], len(r.logs))[:len(r.logs)]
+	for i, l := range r.logs {
+		r.parts[i].log, r.parts[i].captured = l, false
+	}
+	packed := r.prepare(h == nil) && r.pack(false)
+	if !packed || !leavesInFlight || !r.mayBeOverlapped() {
+		c.pause(r, !packed)
+		return
+	}
+	if c.allowOverlap(r); h != nil && r.submitFrame(h) {
+		return
+	}
+	c.loop.Go(func() {
+		r.write()
+		r.pauseAfterWrite()
+		c.finishDue()
+		c.passOn()
+	})
+}
+
+func (r *round) pauseAfterWrite() {
+	if planted.Is(planted.RoundsUnordered) && r.written {
+		r.acknowledgeTooSoon()
+	}
+	r.c.pause(r, false)
+}
+
+// operationEnded is called for each submitted operation, on any goroutine. The last one calls the event loop back.
+func (r *round) operationEnded(ran bool) {
+	if !ran {
+		r.refused.Store(true)
+	}
+	if r.inFlight.Add(-1) == 0 {
+		c, h := r.c, r.by
+		r.pauseAfterWrite()
+		c.call(h)
+	}
+}
+
+// prepare captures the writes of the logs, and chooses those for the journal. Without wait, it returns false if a log is busy.
+func (r *round) prepare(wait bool) bool {
+	if r.prepared {
+		return true
+	}
+	if wait {
+		parallel.Each(r.threads, r.parts, func(m *part) { m.begin(true) })
+	} else if r.anyPart(func(m *part) bool { return !m.begin(false) }) {
+		return false
 	}
 	if planted.Is(planted.AckBeforeSync) {
 		r.acknowledgeTooSoon()
 	}
-	var waited time.Duration
-	if len(r.logs) > 0 {
-		waited = r.c.dir.Clock.Now().Sub(r.asked)
-	}
-	r.syncing = r.c.cfg.Device.Begin(waited)
-	r.choose(ready)
-	r.pack()
+	r.c.cfg.Device.Begin()
+	r.prepared = true
+	r.choose()
+	return true
 }
 
 // mayBeOverlapped reports whether the round needs nothing but its first frame. Any other round may change what the
@@ -78,17 +161,61 @@ func (r *round) anyPart(matches func(*part) bool) bool {
 	return false
 }
 
-// finish does the rest of the round. Only the write of its first frame overlaps earlier rounds.
+// proceed does the remaining steps of the oldest round. An event loop stops when it has submitted one, or would have to wait.
+func (r *round) proceed(h *helper) {
+	wait := h == nil
+	r.prepare(true) // an event loop gets no round that has failed to
+	for r.err == nil {
+		switch {
+		case r.frame == nil && !r.pack(wait):
+			r.c.pause(r, true)
+			return
+		case r.frame == nil:
+			r.syncAndFinish(h)
+			return
+		case r.written:
+			r.err, r.frame = r.confirm(), nil
+		case wait:
+			r.write()
+		default:
+			if !r.submitFrame(h) {
+				r.c.pause(r, true)
+			}
+			return
+		}
+	}
+	r.syncAndFinish(h)
+}
+
+func (r *round) syncAndFinish(h *helper) {
+	unsynced := r.listSyncs()
+	switch {
+	case h == nil && unsynced:
+		r.err = r.sync()
+	case h == nil:
+	case unsynced && r.submitSyncs(h):
+		return
+	case unsynced || r.err != nil || len(r.invalidations) > 0 || r.dropsJournal || r.threads > 1:
+		r.c.pause(r, true)
+		return
+	}
+	r.finish()
+}
+
+// finish tells the logs the result.
 func (r *round) finish() {
 	c, d := r.c, r.c.dir
-	err := r.writeFrames()
-	c.awaitEarlier(r)
-	err = cmp.Or(err, r.syncSegments(cmp.Or(err, d.Offline()) == nil))
-	bytes := int64(0)
+	err, bytes, synced := r.err, int64(0), int64(0)
 	for i := range r.parts {
-		err, bytes = cmp.Or(err, r.parts[i].failure()), bytes+r.parts[i].bytes()
+		m := &r.parts[i]
+		if err, bytes = cmp.Or(err, m.failure()), bytes+m.bytes(); !m.journaled {
+			synced += m.bytes()
+		}
 	}
-	c.cfg.Device.End(r.syncing, bytes)
+	if err == nil && synced > 0 {
+		c.cfg.Device.Synced(d.Clock.Now().Sub(r.syncing), synced)
+	}
+	c.cfg.Device.End(bytes)
 	if err = cmp.Or(err, d.Offline()); err != nil { // an earlier round may have failed
 		err = d.Fail(err)
 		for i := range r.parts { // no rollback is needed, because the directory is offline
@@ -102,6 +229,7 @@ func (r *round) finish() {
 		clear(r.parts[i].segments)
 		r.parts[i].log = nil
 	}
+	clear(r.segments)
 	if err == nil && (len(r.invalidations) > 0 || r.dropsJournal) {
 		if err = r.invalidate(); err != nil {
 			err = d.Fail(err)
@@ -109,63 +237,6 @@ func (r *round) finish() {
 	}
 	completeInvalidations(r.invalidations, err)
 	c.retire(r)
-}
-
-// writeFrames writes the chosen commits to the journal.
-func (r *round) writeFrames() error {
-	for ; r.frame != nil; r.pack() {
-		if !r.written {
-			r.write()
-		}
-		r.c.awaitEarlier(r)
-		if err := r.confirm(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// syncSegments makes the commits that are not in the journal durable in their segments. Without sync, it only takes
-// what part.release gives back.
-func (r *round) syncSegments(sync bool) (err error) {
-	c := r.c
-	targets, names, fresh := c.targets[:0], 0, false
-	for i := range r.parts {
-		m := &r.parts[i]
-		if m.journaled {
-			continue
-		}
-		m.direct()
-		targets = m.targets(targets)
-		fresh = fresh || m.syncParent
-		if m.syncNames {
-			names++
-		}
-	}
-	if fresh {
-		targets = append(targets, disk.SyncTarget{Dir: c.dir.Path})
-	}
-	switch {
-	case !sync || len(targets) == 0:
-	case planted.Is(planted.MixedRoundUnsynced) && r.files > 0:
-	case names > disk.BulkSyncs: // thousands of new partitions at once
-		err = c.dir.FS.SyncAll(c.dir.Path)
-	case r.spent:
-		err = c.dir.Sync(max(spentSyncThreads, c.cfg.SyncThreads), targets...)
-	default:
-		if err = c.syncer.syncRound(targets); err != nil && planted.Is(planted.SyncRetried) {
-			err = c.syncer.syncRound(targets)
-		}
-	}
-	for i := range r.parts {
-		for _, s := range r.parts[i].segments {
-			s.EndSync(err)
-		}
-	}
-	r.files += len(targets)
-	clear(targets)
-	c.targets = targets
-	return err
 }
 
 // acknowledgeTooSoon is for planted bugs.

@@ -1,12 +1,15 @@
 package commit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"kserver/engine/internal/parallel"
 	"kserver/engine/journal"
+	"kserver/internal/diskpolicy"
 	"kserver/internal/planted"
 )
 
@@ -17,20 +20,20 @@ import (
 const copyBytesPerAppend = 8 << 10
 
 // syncsSaved returns how many syncs the round saves by journaling the commit, or 0 if it should not be journaled.
-func (c *part) syncsSaved(j *commitJournal, p policy, syncsAnyway bool) (syncs int) {
+func (c *part) syncsSaved(j *commitJournal, p diskpolicy.Policy, syncsAnyway bool) (syncs int) {
 	if c.err != nil || len(c.ranges) == 0 || c.suspended || len(filepath.Base(c.dir)) > journal.MaxNameBytes ||
 		j.isAway() && c.log.owner.NeedsOwnDevice() {
 		return 0
 	}
-	if syncs = c.syncs(); !p.worthJournaling(syncs, c.bytes(), syncsAnyway) {
+	if syncs = c.syncs(); !p.WorthJournaling(syncs, c.bytes(), syncsAnyway) {
 		return 0
 	}
 	return syncs
 }
 
 // choose selects the commits that go to the journal. If that is not ready, they count toward Config.JournalAfter.
-func (r *round) choose(ready bool) {
-	j := r.c.journal
+func (r *round) choose() {
+	j, ready := r.c.journal, r.journalReady
 	if !j.enabled() {
 		return
 	}
@@ -42,20 +45,48 @@ func (r *round) choose(ready bool) {
 			m.wanted, saved, bytes = true, saved+n, bytes+m.bytes()
 		}
 	}
-	if !j.isAway() { // otherwise no device writes a byte twice
-		r.c.spender.sample(r.c.cfg.Traffic, r.began)
-	}
-	if ready {
+	if ready && !j.isAway() { // otherwise no device writes a byte twice
 		spent, spentBytes := r.spend()
 		saved, bytes = saved-spent, bytes-spentBytes
 	}
-	worth := p.worthAFrame(saved, bytes)
+	worth := p.WorthAFrame(saved, bytes)
 	if worth && !ready {
 		r.c.keeper.missed(saved)
 	}
 	if !worth || !ready {
 		r.unchoose()
 	}
+}
+
+// spend takes the largest commits out of those that are chosen for the journal, as many as the device has spare syncs. It returns the
+// syncs that the round no longer saves, and their bytes.
+func (r *round) spend() (syncs int, bytes int64) {
+	cfg := &r.c.cfg
+	allowed := cfg.Device.SpareSyncs(r.began)
+	if allowed <= 0 && cfg.MixRounds == nil {
+		return 0, 0
+	}
+	parts, sizes := make([]*part, 0, len(r.parts)), make([]int64, 0, len(r.parts))
+	for i := range r.parts {
+		if m := &r.parts[i]; m.wanted && m.syncs() == 1 {
+			parts = append(parts, m)
+		}
+	}
+	slices.SortStableFunc(parts, func(a, b *part) int { return cmp.Compare(b.bytes(), a.bytes()) })
+	for _, m := range parts[:min(allowed, len(parts))] {
+		sizes = append(sizes, m.bytes())
+	}
+	if syncs = diskpolicy.WorthSyncing(sizes); cfg.MixRounds != nil {
+		syncs = cfg.MixRounds(len(parts))
+	}
+	for _, m := range parts[:syncs] {
+		m.wanted, bytes = false, bytes+m.bytes()
+	}
+	if syncs > 0 {
+		cfg.Device.SpentSyncs(r.began)
+		r.c.journal.bypassed.Add(uint64(syncs))
+	}
+	return syncs, bytes
 }
 
 func (r *round) unchoose() {
@@ -65,7 +96,8 @@ func (r *round) unchoose() {
 }
 
 // pack builds the next frame from the chosen commits that are in none yet, and gives it a place. r.frame is nil if none is left.
-func (r *round) pack() {
+// Without wait, it changes nothing and returns false if the journal needs work first.
+func (r *round) pack(wait bool) bool {
 	j, w := r.c.journal, &r.writer
 	r.frame = nil
 	w.Begin()
@@ -81,19 +113,21 @@ func (r *round) pack() {
 			j.refused.Add(1)
 		}
 	}
-	placed := !w.Empty() && !j.broken.Load() && r.place()
-	if !placed && !w.Empty() {
+	placed := !w.Empty() && !j.broken.Load() && r.place(wait)
+	postponed := !placed && !w.Empty() && !wait
+	if !placed && !w.Empty() && wait {
 		j.refused.Add(1)
 		r.c.keeper.missed(1)
 		r.unchoose()
 	}
 	for i := range r.parts {
 		if m := &r.parts[i]; m.packed {
-			if m.packed = false; placed {
+			if m.packed, m.wanted = false, postponed; placed {
 				m.journaled, m.seq = true, r.frame.Seq
 			}
 		}
 	}
+	return !postponed
 }
 
 // addTo adds the captured ranges to a frame.
@@ -108,9 +142,12 @@ func (c *part) addTo(w *journal.Writer) {
 
 // place gives the writer's frame a number and a position. A round that finds the keeper behind does some of its work.
 // That slows the producers to what the device takes, at a fraction of the cost of a sync for each partition.
-func (r *round) place() bool {
+func (r *round) place(wait bool) bool {
 	c, frame := r.c, r.writer.Frame()
 	if c.journal.flushIsLate() {
+		if !wait {
+			return false
+		}
 		c.keeper.makeRoom()
 	}
 	for {
@@ -119,24 +156,47 @@ func (r *round) place() bool {
 			r.frame, r.written = frame, false
 			return true
 		}
-		if r.c.awaitEarlier(r); !c.keeper.makeRoom() {
+		if !wait || !c.keeper.makeRoom() {
 			return false
 		}
 	}
 }
 
+// copyThreads returns how many goroutines copy the bytes of the frame.
+func (r *round) copyThreads() int {
+	return r.c.cfg.Threads(len(r.frame.Entries) + int(r.frame.PayloadBytes/copyBytesPerAppend))
+}
+
 // write stores the frame with one durable write.
 func (r *round) write() {
-	c, frame := r.c, r.frame
-	began := c.dir.Clock.Now()
-	threads := c.cfg.Threads(len(frame.Entries) + int(frame.PayloadBytes/copyBytesPerAppend))
-	r.writeErr, r.written = r.writer.Write(frame, r.file, r.position, threads), true
-	took := c.dir.Clock.Now().Sub(began)
-	r.c.journal.observe(func(p policy) policy { return p.afterFrame(took, frame.Size()) })
+	r.writing = r.c.dir.Clock.Now()
+	r.noteWritten(r.writer.Write(r.frame, r.file, r.position, r.copyThreads()))
+}
+
+// submitFrame has an event loop start that write. It returns false if the frame is too large for one thread, or cannot be built.
+func (r *round) submitFrame(h *helper) bool {
+	if r.copyThreads() > 1 {
+		return false
+	}
+	r.writing = r.c.dir.Clock.Now()
+	encoded, err := r.writer.Encode(r.frame, 1)
+	if err != nil {
+		return false
+	}
+	r.by = h
+	r.inFlight.Store(1)
+	h.Submit(r.file, encoded, r.position, r.wrote)
+	return true
+}
+
+func (r *round) noteWritten(err error) {
+	if r.written, r.writeErr = true, err; err == nil {
+		r.c.journal.device.Wrote(r.c.dir.Clock.Now().Sub(r.writing), r.frame.Size())
+	}
 }
 
 // confirm counts the written frame as durable. The earlier rounds must have finished. If the journal has broken, the
-// frame's commits are left to syncSegments.
+// frame's commits are left to their segments' syncs.
 func (r *round) confirm() error {
 	c, j := r.c, r.c.journal
 	if err := c.dir.Offline(); err != nil { // an earlier frame may be missing

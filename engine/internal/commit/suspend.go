@@ -89,7 +89,7 @@ func (r *round) invalidate() error {
 		}
 	}
 	if !r.writer.Empty() && !j.broken.Load() {
-		if fits = fits && r.place(); fits {
+		if fits = fits && r.place(true); fits {
 			r.write()
 			if err := r.confirm(); err != nil {
 				return err

@@ -9,7 +9,7 @@ import (
 )
 
 // Writeback of a segment starts once enough bytes were appended since its last writeback, so that its next sync has
-// little left to do. policy.writebackBytes has the threshold for journaled segments.
+// little left to do. Policy.WritebackBytes has the threshold for journaled segments.
 
 // ScheduleWriteback queues a segment for writeback if the waiting bytes have reached the threshold,
 // enough. The keeper makes the system call because it can block, which appends and commit rounds must
@@ -47,9 +47,8 @@ func (k *keeper) writebackStep() bool {
 // writeBack writes the full pages that were appended to the segments, as many as one step allows, and waits for
 // them. It returns the number of segments that it has completed.
 func (k *keeper) writeBack(segments []*segment.Segment) (done int) {
-	d, page := k.d, int64(os.Getpagesize())
-	syncs, bytes := k.j.policy().step()
-	began := d.Clock.Now()
+	page := int64(os.Getpagesize())
+	syncs, bytes := k.j.policy().Step()
 	var started []dirtyRange
 	for _, s := range segments[:min(syncs, len(segments))] {
 		from, end := s.WrittenBack(), s.Size()/page*page
@@ -72,8 +71,6 @@ func (k *keeper) writeBack(segments []*segment.Segment) (done int) {
 		k.onRange(r, pagecache.AwaitWriteback)
 		r.s.Release()
 	}
-	took := d.Clock.Now().Sub(began)
-	k.j.observe(func(p policy) policy { return p.afterStep(took, done < len(segments)) })
 	return done
 }
 

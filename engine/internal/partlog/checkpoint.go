@@ -4,10 +4,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kserver/engine/internal/commit"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/internal/diskpolicy"
 	"kserver/internal/planted"
 )
 
@@ -199,7 +199,7 @@ func (w *checkpointWork) sync(d *Dir) error {
 	if all || many {
 		return d.FS.SyncAll(d.Path)
 	}
-	for step := range slices.Chunk(files, commit.MinStepSyncs) {
+	for step := range slices.Chunk(files, diskpolicy.MinStepSyncs) {
 		if err := d.Sync(len(step), step...); err != nil {
 			return err
 		}

@@ -10,9 +10,13 @@ import (
 // committedLog implements commit.Owner.
 type committedLog struct{ *Log }
 
-func (l committedLog) Freeze() commit.Frozen {
-	l.appendMu.LockBriefly()
-	return commit.Frozen{End: l.logEnd.Load(), Dir: l.path, Deleted: l.access == accessDeleted}
+func (l committedLog) Freeze(wait bool) (_ commit.Frozen, ok bool) {
+	if wait {
+		l.appendMu.LockBriefly()
+	} else if !l.appendMu.TryLockBriefly() {
+		return commit.Frozen{}, false
+	}
+	return commit.Frozen{End: l.logEnd.Load(), Dir: l.path, Deleted: l.access == accessDeleted}, true
 }
 
 func (l committedLog) Thaw() { l.appendMu.Unlock() }

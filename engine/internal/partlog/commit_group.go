@@ -3,6 +3,7 @@ package partlog
 import (
 	"slices"
 
+	"kserver/engine/internal/background"
 	"kserver/engine/internal/commit"
 )
 
@@ -42,10 +43,13 @@ func (g *CommitGroup) AppendRestored(l *Log, b []byte, leaderEpoch int32) error 
 
 // Commit requests a round for the appends since the last call, in each of their log directories. It
 // does not wait for the rounds.
-func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Wake) }
+func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Ask) }
 
-// CommitDelayed is like Commit, but the rounds may first wait a little for other appends; see package commitdelay.
-func (g *CommitGroup) CommitDelayed() { g.commit((*commit.Committer).WakeDelayed) }
+// CommitOn is like Commit, but an event loop does the rounds if that suits, which saves two hand-offs. The loop may be nil.
+// With delayable, it may first wait a little for other appends; see package commitdelay.
+func (g *CommitGroup) CommitOn(loop background.EventLoop, delayable bool) {
+	g.commit(func(c *commit.Committer) { c.AskFrom(loop, delayable) })
+}
 
 // CommitHere is like Commit, but the caller runs the round of an idle committer, which saves two hand-offs. It must hold no lock, and
 // may wait for the disk. The records need not be durable afterwards.

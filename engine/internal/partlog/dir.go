@@ -9,7 +9,7 @@ import (
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
-	"kserver/pagecache"
+	"kserver/internal/diskpolicy"
 )
 
 // Dir is a log directory as its logs use it: the disk, the committer, the checkpoints and the recovery.
@@ -18,7 +18,7 @@ type Dir struct {
 	Owner Owner
 	// Committer must be set before the directory gets a log.
 	Committer   *commit.Committer
-	Device      *pagecache.Commits // see commit.Config.Device
+	Device      *diskpolicy.Sampler
 	Checkpoints *ondisk.Checkpoints
 	Recoverer   *Recoverer
 

@@ -15,7 +15,7 @@ type durableWaiter struct {
 func (l *Log) DurableEndOffset() int64 { l.awaitLoaded(); return l.durable.Load() }
 
 // SetDurableListener sets the listener that is notified when the durable end offset advances or the
-// log fails. Durable is called on a goroutine of the committer after a round, and on the appender's
+// log fails. Durable is called on any goroutine, also an event loop's, after a round, and on the appender's
 // goroutine for relaxed logs. Calls for one log may overlap and may arrive after a truncation. Failed
 // is called at most once per listener, even if the failure happened before the listener was set.
 // Neither may block or append to the log.

@@ -64,6 +64,18 @@ func (s *Segment) BeginSync() (vfs.File, error) {
 	return s.File(), nil
 }
 
+// TryBeginSync is BeginSync for a caller that cannot wait. If it returns false, no EndSync follows.
+func (s *Segment) TryBeginSync() bool {
+	if !s.syncMu.TryLock() {
+		return false
+	}
+	failed := s.syncFailed
+	if failed {
+		s.syncMu.Unlock()
+	}
+	return !failed
+}
+
 // EndSync takes the result of that sync.
 func (s *Segment) EndSync(err error) {
 	s.syncFailed = s.syncFailed || err != nil

@@ -18,6 +18,7 @@ var allowed = []rule{
 	{"protocol/operations", nil},
 	{"internal/lag", []string{"protocol/recordbatch"}},
 	{"internal/health", []string{"protocol/operations"}},
+	{"internal/diskpolicy", []string{"internal/machine"}},
 	{"internal/invariants", nil},
 	{"internal/testkit/testport", nil},
 	{"internal/testkit", []string{"internal/testkit/testport"}},
@@ -63,11 +64,11 @@ var allowed = []rule{
 		"engine/index", "engine/internal/ondisk", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch",
 	}},
-	{"engine/internal/background", []string{"netio/uring"}},
+	{"engine/internal/background", nil},
 	{"engine/internal/disk", []string{"engine/internal/background", "engine/internal/ondisk", "engine/internal/parallel", "engine/vfs"}},
 	{"engine/internal/commit", []string{
 		"engine/internal/background", "engine/internal/disk", "engine/internal/ondisk", "engine/internal/parallel",
-		"engine/internal/segment", "engine/journal", "engine/vfs", "netio/uring", "pagecache",
+		"engine/internal/segment", "engine/journal", "engine/vfs", "pagecache",
 	}},
 	{"engine/internal/partlog", []string{
 		"engine/index", "engine/internal/background", "engine/internal/commit", "engine/internal/compact", "engine/internal/disk",
@@ -293,7 +294,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/dialect", "internal/commitdelay",
+	"internal/retention", "internal/dialect", "internal/commitdelay", "internal/diskpolicy",
 	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 

@@ -1,4 +1,4 @@
-package commit
+package diskpolicy
 
 import (
 	"math"
@@ -23,7 +23,6 @@ type budget struct {
 	raise     float64 // the part by which the bandwidth may have grown since the device was last at that limit
 	raises    int     // samples with syncs since then
 
-	latency   time.Duration // of an operation without a queue: a low percentile of the samples
 	last      load
 	lastLimit limit
 }
@@ -41,9 +40,6 @@ const (
 )
 
 const (
-	// sampleTime is the least time between two samples of the device's traffic. After staleTime, the load is another one.
-	sampleTime = 100 * time.Millisecond
-	staleTime  = 10 * sampleTime
 	// minQueueTime is how much longer operations must take to show a queue. On a local disk, they vary by less with their sizes.
 	minQueueTime = time.Millisecond
 	// steadyChange is how much a rate at its limit may differ between two samples.
@@ -58,7 +54,7 @@ const (
 )
 
 // afterSample returns the budget after the device has done so much in the elapsed time.
-func (b budget) afterSample(t machine.Traffic, elapsed time.Duration) budget {
+func (b budget) afterSample(t machine.Traffic, elapsed, latency time.Duration) budget {
 	bytes := t.Read + t.Written
 	if t.Operations <= 0 || bytes <= 0 || t.Took < 0 || elapsed > staleTime { // idle, or a counter has wrapped
 		b.syncs, b.last, b.lastLimit = 0, load{}, noLimit
@@ -66,20 +62,15 @@ func (b budget) afterSample(t machine.Traffic, elapsed time.Duration) budget {
 	}
 	now := load{float64(bytes) / elapsed.Seconds(), float64(t.Operations) / elapsed.Seconds()}
 	wait := asSmallWrite(t.Took/time.Duration(t.Operations), bytes/t.Operations)
-	b.latency = lowPercentile(b.latency, wait)
-	queue := wait > b.latency+minQueueTime
+	queue := wait > latency+minQueueTime
 	at := noLimit
 	if queue {
 		at = limitOf(b.last, now)
 	}
 	confirmed := at == b.lastLimit
 	b.last, b.lastLimit = now, at
-	switch {
-	case confirmed && at == bytesLimit:
-		b.bandwidth = max(now.bytes, 0.95*b.bandwidth) // it falls in steps, because a steady load can look the same
-	case confirmed && at == operationsLimit && b.syncs == 0 && b.bandwidth > 0:
-		// Noise now and then looks like a limit of bytes. The real one is clearly above all that the journal alone gets through.
-		b.bandwidth = max(b.bandwidth, (1+2*steadyChange)*now.bytes)
+	if confirmed && at == bytesLimit {
+		b.bandwidth = now.bytes
 	}
 	full := queue && at != operationsLimit && math.Abs(now.bytes-b.bandwidth) < steadyChange*b.bandwidth
 	if b.syncs == 0 && !full { // a burst of writeback is no reason to begin
@@ -120,14 +111,9 @@ func limitOf(before, after load) limit {
 	return noLimit
 }
 
-// allows returns how many syncs have accrued in so much time since a round last spent some.
-func (b budget) allows(since time.Duration) int {
-	return int(b.syncs * min(since, sampleTime).Seconds())
-}
-
-// worthSyncing returns how many commits of these sizes, largest first, save bandwidth if their segments are synced. Each sync
+// WorthSyncing returns how many commits of these sizes, largest first, save bandwidth if their segments are synced. Each sync
 // rewrites a page, and all share a write of the file system's own journal.
-func worthSyncing(sizes []int64) (n int) {
+func WorthSyncing(sizes []int64) (n int) {
 	saved := int64(0)
 	for ; n < len(sizes) && sizes[n] > 2*pageBytes; n++ {
 		saved += sizes[n] - pageBytes
