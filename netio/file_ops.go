@@ -58,11 +58,13 @@ type fileOp struct {
 
 // complete passes on the kernel's result.
 func (op fileOp) complete(res int32) {
-	switch err := errnoOf(res); err {
-	case nil:
+	switch err := errnoOf(res); {
+	case err == nil:
 		op.done(int(res) == len(op.data), nil)
-	case unix.EAGAIN, unix.ECANCELED: // the latter if io_uring cannot start a thread; it cancels only work that has not begun
+	case err == unix.EAGAIN, err == unix.ECANCELED: // the latter if io_uring cannot start a thread for it
 		op.done(false, nil)
+	case op.data != nil && (err == unix.EOPNOTSUPP || err == unix.EINVAL || err == unix.EINTR):
+		op.done(false, nil) // ext4 with data=journal, for one, falls back on the page cache, and only then rejects RWF_NOWAIT
 	default:
 		op.done(true, err)
 	}

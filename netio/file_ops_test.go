@@ -80,6 +80,7 @@ func TestLoopWritesAndSyncs(t *testing.T) {
 func TestResultsOfFileOperations(t *testing.T) {
 	for res, want := range map[int32]fileResult{
 		8: {ran: true}, 4: {}, -int32(unix.EAGAIN): {}, -int32(unix.ECANCELED): {}, -int32(unix.EIO): {true, unix.EIO},
+		-int32(unix.EOPNOTSUPP): {},
 	} {
 		var got fileResult
 		fileOp{data: make([]byte, 8), done: func(ran bool, err error) { got = fileResult{ran, err} }}.complete(res)

@@ -61,7 +61,7 @@ func (p Policy) delayOf(w write) time.Duration {
 
 // afterSample returns the policy after a sample.
 func (p Policy) afterSample(s sample) Policy {
-	if s.atMost < p.latency {
+	if 0 < s.atMost && s.atMost < p.latency {
 		p.latency -= (p.latency - s.atMost) / 4
 	} else if s.atLeast > p.latency {
 		p.latency += p.latency / 64 // slowly, so that a queue is not taken for latency

@@ -107,6 +107,7 @@ func (s *Sampler) End(bytes int64) {
 	defer s.mu.Unlock()
 	r := &s.reads
 	r.running, r.last = r.running-1, s.now()
+	s.endSample(r.last) // a round writes nothing here if its journal is elsewhere
 	if r.earn(ForReplica, bytes); r.ended != nil {
 		close(r.ended)
 		r.ended = nil

@@ -68,3 +68,19 @@ func TestReadersCatchUp(t *testing.T) {
 		}
 	}
 }
+
+// The rounds of a directory whose journal is on another device write nothing to its own.
+func TestReadsRecoverWithoutWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := delayed(ms, 1)
+		s.policy.readRate = minReadRate
+		for range 50 {
+			s.Begin()
+			time.Sleep(sampleTime)
+			s.End(kib)
+		}
+		if p := s.Policy(); p.readRate < 100*minReadRate || p.latency != ms/10 {
+			t.Errorf("%+v", p)
+		}
+	})
+}

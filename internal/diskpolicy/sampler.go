@@ -95,6 +95,11 @@ func (s *Sampler) add(w write) {
 		s.sample.delays += w.took.Seconds() * standing.Seconds()
 		s.reads.hold(now, s.policy.readPause(standing))
 	}
+	s.endSample(now)
+}
+
+// endSample updates the policy if the sample is long enough.
+func (s *Sampler) endSample(now time.Time) {
 	if s.sample.elapsed = now.Sub(s.began); s.sample.elapsed >= sampleTime {
 		s.sample.traffic = s.count()
 		s.policy, s.sample, s.began = s.policy.afterSample(s.sample), sample{}, now

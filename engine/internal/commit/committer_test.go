@@ -64,7 +64,8 @@ func newEmptyBench(t *testing.T, fsys vfs.FS, logs int, journalBytes int64) *ben
 	}
 	env.FS = disk.NewFS(b.fault, env, "/data", func() {})
 	b.Committer = New(disk.New(env, "/data", func() {}), Config{
-		Device: diskpolicy.NewSampler(env.Clock.Now), EventLoops: true, SyncThreads: 1, Threads: func(int) int { return 1 }, OnFailed: func(error) {},
+		Device: diskpolicy.NewSampler(env.Clock.Now), EventLoops: true,
+		SyncThreads: 1, Threads: func(int) int { return 1 }, OnFailed: func(error) {},
 		JournalBytes: journalBytes, JournalAfter: 1, Crowded: func(int) bool { return false },
 		JournalPlace: func() journal.Place { return journal.Place{LogDir: "/data"} }, NewID: func() [16]byte { return [16]byte{2} },
 	})

@@ -2,6 +2,7 @@ package commit
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"kserver/engine/internal/disk"
@@ -28,7 +29,9 @@ func (r *round) listSyncs() (unsynced bool) {
 		}
 	}
 	r.segments = slices.DeleteFunc(r.segments, func(s segmentSync) bool {
-		r.err = cmp.Or(r.err, s.err)
+		if s.err != nil {
+			r.err = cmp.Or(r.err, fmt.Errorf("sync of %s: %w", s.Path(), s.err))
+		}
 		return s.done
 	})
 	r.err = cmp.Or(r.err, r.c.dir.Offline())

@@ -227,12 +227,17 @@ func (c *Committer) allowOverlap(r *round) {
 
 // pause notes that no thread works on r, and no operation of it is in flight. It continues when it is the oldest.
 func (c *Committer) pause(r *round, mustWait bool) {
+	refused := r.refused.Swap(false)
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if r.due, r.mustWait = true, mustWait; r.refused.Swap(false) {
-		r.mustWait, c.refusedAt = true, c.dir.Clock.Now()
+	first := refused && c.refusedAt.IsZero()
+	if r.due, r.mustWait = true, mustWait || refused; refused {
+		c.refusedAt = c.dir.Clock.Now()
 	}
 	c.changed.Broadcast()
+	c.mu.Unlock()
+	if first {
+		c.dir.Logger.Info("the kernel has refused an event loop's write or sync: another thread does such commits", "dir", c.dir.Path)
+	}
 }
 
 // continueOldest does the next steps of the oldest round. It returns false if there are none for this thread.
