@@ -76,7 +76,8 @@ func (l *Loop) risk(at attempt, began time.Duration) bool {
 	}
 	l.Post(func() {
 		a.hanging = false
-		if l.restAfter(began); at.conn != nil {
+		l.restAfter(began)
+		if at.conn != nil {
 			at.then()
 		}
 	})

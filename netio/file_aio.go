@@ -80,7 +80,8 @@ func (a *fileAIO) reap() {
 func (a *fileAIO) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.closed = true; a.context == nil {
+	a.closed = true
+	if a.context == nil {
 		return
 	}
 	go func() {

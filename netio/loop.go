@@ -142,7 +142,8 @@ func (l *Loop) run(backend Backend, opened chan<- error, proceed <-chan bool) {
 func (l *Loop) serve() {
 	runtime.LockOSThread()
 	for l.failed == nil && !(l.finished() && l.mail.seal()) {
-		if l.serveFileUsers(); !l.runAttempts() {
+		l.serveFileUsers()
+		if !l.runAttempts() {
 			return
 		}
 		l.turn()

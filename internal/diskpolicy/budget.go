@@ -89,7 +89,8 @@ func (b budget) afterSample(t machine.Traffic, elapsed, latency time.Duration) b
 	}
 
 	// More syncs than operations cannot have been used, and would come all at once when the load changes.
-	if b.syncs = min(b.syncs, now.operations); full {
+	b.syncs = min(b.syncs, now.operations)
+	if full {
 		b.syncs += leap * (now.operations - b.syncs)
 	}
 	use := now.bytes / (b.bandwidth * (1 + b.raise))

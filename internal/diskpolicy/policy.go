@@ -66,10 +66,12 @@ func (p Policy) afterSample(s sample) Policy {
 	} else if s.atLeast > p.latency {
 		p.latency += p.latency / 64 // slowly, so that a queue is not taken for latency
 	}
-	if p.delay = 0; s.took > 0 {
+	p.delay = 0
+	if s.took > 0 {
 		p.delay = time.Duration(s.delays / s.took * float64(time.Second))
 	}
-	if p.calm++; p.delay > p.latency {
+	p.calm++
+	if p.delay > p.latency {
 		p.calm = 0
 	}
 	idle := p.budget.syncs == 0

@@ -108,7 +108,8 @@ func (s *Sampler) End(bytes int64) {
 	r := &s.reads
 	r.running, r.last = r.running-1, s.now()
 	s.endSample(r.last) // a round writes nothing here if its journal is elsewhere
-	if r.earn(ForReplica, bytes); r.ended != nil {
+	r.earn(ForReplica, bytes)
+	if r.ended != nil {
 		close(r.ended)
 		r.ended = nil
 	}
@@ -177,7 +178,8 @@ func (s *Sampler) reserve(bytes int64, why Purpose) time.Duration {
 		return 0
 	}
 	wait := max(r.turn.Sub(now), -timerSlack)
-	if r.turn = now.Add(wait); s.policy.readRate > 0 {
+	r.turn = now.Add(wait)
+	if s.policy.readRate > 0 {
 		r.turn = r.turn.Add(time.Duration(float64(bytes) / s.policy.readRate * float64(time.Second)))
 	}
 	return max(0, wait)

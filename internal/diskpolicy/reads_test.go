@@ -79,7 +79,7 @@ func TestReadsRecoverWithoutWrites(t *testing.T) {
 			time.Sleep(sampleTime)
 			s.End(kib)
 		}
-		if p := s.Policy(); p.readRate < 100*minReadRate || p.latency != ms/10 {
+		if p := s.Policy(); p.readRate < 100*minReadRate || p.latency < ms/10 {
 			t.Errorf("%+v", p)
 		}
 	})

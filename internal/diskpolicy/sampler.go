@@ -100,7 +100,8 @@ func (s *Sampler) add(w write) {
 
 // endSample updates the policy if the sample is long enough.
 func (s *Sampler) endSample(now time.Time) {
-	if s.sample.elapsed = now.Sub(s.began); s.sample.elapsed >= sampleTime {
+	s.sample.elapsed = now.Sub(s.began)
+	if s.sample.elapsed >= sampleTime {
 		s.sample.traffic = s.count()
 		s.policy, s.sample, s.began = s.policy.afterSample(s.sample), sample{}, now
 	}

@@ -137,7 +137,7 @@ func (l *steppedLoop) Start() {
 func (l *steppedLoop) Wake() { l.s.stepLater() }
 
 func (l *steppedLoop) Drive() {
-	for l.turn() || l.runOldest() || l.event != nil && l.event.work.runOldest() {
+	for l.turn() || l.runOldest() || (l.event != nil && l.event.work.runOldest()) {
 	}
 }
 

@@ -37,7 +37,7 @@ type Committer struct {
 	spare         []*round  // for their memory
 	changed       sync.Cond // a round has paused or ended
 	helpers       map[background.EventLoop]*helper
-	asker         *helper   // who has last asked for a round
+	asker         *helper   // the last to ask for a round
 	refusedAt     time.Time // see refusalRest
 	delayable     bool      // a request since the queue was taken was so
 	timing        commitdelay.Rounds

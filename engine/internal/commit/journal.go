@@ -86,7 +86,8 @@ func newCommitJournal(d *disk.Dir, cfg *Config, onBroken func()) *commitJournal 
 	n := min(max(MinJournalFiles, limit/journalFileBytes), journal.MaxFiles)
 	j := &commitJournal{d: d, cfg: cfg, onBroken: onBroken, fileBytes: limit / n / journal.BlockBytes * journal.BlockBytes, tail: 1}
 	j.maxFiles = cmp.Or(cfg.JournalFiles, int(n))
-	if j.device = cfg.Device; j.isAway() {
+	j.device = cfg.Device
+	if j.isAway() {
 		j.device = diskpolicy.NewJournalSampler(d.Clock.Now)
 	}
 	return j

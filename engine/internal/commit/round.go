@@ -36,7 +36,7 @@ type round struct {
 	wrote    func(ran bool, err error)
 }
 
-// progress is the part of a round that begins anew.
+// progress is the part of a round that is reset for each use.
 type progress struct {
 	invalidations []invalidation
 	began         time.Time
@@ -96,7 +96,8 @@ func (r *round) start(h *helper, leavesInFlight bool) {
 		c.pause(r, !packed)
 		return
 	}
-	if c.allowOverlap(r); h != nil && r.submitFrame(h) {
+	c.allowOverlap(r)
+	if h != nil && r.submitFrame(h) {
 		return
 	}
 	c.loop.Go(func() {

@@ -122,7 +122,8 @@ func (r *round) pack(wait bool) bool {
 	}
 	for i := range r.parts {
 		if m := &r.parts[i]; m.packed {
-			if m.packed, m.wanted = false, postponed; placed {
+			m.packed, m.wanted = false, postponed
+			if placed {
 				m.journaled, m.seq = true, r.frame.Seq
 			}
 		}
@@ -190,7 +191,8 @@ func (r *round) submitFrame(h *helper) bool {
 }
 
 func (r *round) noteWritten(err error) {
-	if r.written, r.writeErr = true, err; err == nil {
+	r.written, r.writeErr = true, err
+	if err == nil {
 		r.c.journal.device.Wrote(r.c.dir.Clock.Now().Sub(r.writing), r.frame.Size())
 	}
 }

@@ -24,7 +24,8 @@ func (r *round) listSyncs() (unsynced bool) {
 		if planted.Is(planted.MixedRoundUnsynced) && r.files > 0 {
 			r.segments, r.names = nil, nil
 		}
-		if r.files += len(r.segments) + len(r.names); len(r.segments) > 0 {
+		r.files += len(r.segments) + len(r.names)
+		if len(r.segments) > 0 {
 			r.syncing = r.c.dir.Clock.Now()
 		}
 	}

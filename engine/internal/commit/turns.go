@@ -37,7 +37,8 @@ func (c *Committer) AskFrom(loop background.EventLoop, delayable bool) {
 
 func (c *Committer) ask(loop background.EventLoop, delayable bool) {
 	c.mu.Lock()
-	if c.asker = c.helperLocked(loop); delayable && c.asker != nil {
+	c.asker = c.helperLocked(loop)
+	if delayable && c.asker != nil {
 		c.delayable = true
 	} else {
 		c.notBefore = time.Time{}
@@ -104,14 +105,15 @@ func (c *Committer) call(h *helper) {
 // answer runs on an event loop that was called. It does all that it can, and leaves the rest to the committer's goroutine.
 func (c *Committer) answer(h *helper, willing bool) {
 	c.mu.Lock()
-	if h.called = false; !willing && c.asker == h {
+	h.called = false
+	if !willing && c.asker == h {
 		c.asker, c.notBefore = nil, time.Time{}
 	}
 	c.mu.Unlock()
 	for willing && (c.continueOldest(h) || c.begin(h)) {
 	}
 	c.mu.Lock()
-	left := c.mayBeginLocked() || c.oldestIsDueLocked() && (!willing || c.running[0].mustWait)
+	left := c.mayBeginLocked() || (c.oldestIsDueLocked() && (!willing || c.running[0].mustWait))
 	c.mu.Unlock()
 	if left {
 		c.Wake()
@@ -169,7 +171,7 @@ func (c *Committer) isDelayedLocked() bool {
 
 func (c *Committer) mayBeginLocked() bool {
 	n := len(c.running)
-	free := n == 0 || c.running[n-1].overlaps && n < c.limitLocked()
+	free := n == 0 || (c.running[n-1].overlaps && n < c.limitLocked())
 	return free && !c.excluded && c.hasWorkLocked()
 }
 
@@ -230,7 +232,8 @@ func (c *Committer) pause(r *round, mustWait bool) {
 	refused := r.refused.Swap(false)
 	c.mu.Lock()
 	first := refused && c.refusedAt.IsZero()
-	if r.due, r.mustWait = true, mustWait || refused; refused {
+	r.due, r.mustWait = true, mustWait || refused
+	if refused {
 		c.refusedAt = c.dir.Clock.Now()
 	}
 	c.changed.Broadcast()
