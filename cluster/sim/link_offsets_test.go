@@ -267,10 +267,13 @@ func TestPartialPromotionPassesNoMissingRecords(t *testing.T) {
 			s.source.call(4, clientPort, produceRequest(s.unread, s.source.batch(recordbatch.BuilderConfig{}, nil, make([]byte, 3000)), nil))
 		}
 		s.commit("a", 2)
-		accepted, outcome := s.alter(operations.AlterLink{Action: operations.LinkPromote, Topics: []string{topicName}})
-		if accepted || !strings.Contains(outcome, "groups wait for partition 0") {
-			s.target.failf("the promotion does not wait: %s", outcome)
-		}
+		s.target.expect("the promotion is refused for another reason", func() string {
+			accepted, outcome := s.alter(operations.AlterLink{Action: operations.LinkPromote, Topics: []string{topicName}})
+			if accepted {
+				s.target.failf("the promotion does not wait: %s", outcome)
+			}
+			return unless(strings.Contains(outcome, "groups wait for partition 0"))
+		})
 		s.keeps("a", 1, promptly)
 	})
 }

@@ -19,7 +19,8 @@ type Stepped struct {
 	// TakesHelp answers Loop.TakesHelp; nil means false.
 	TakesHelp func() bool
 
-	posted atomic.Bool // Executor has a Step that has not begun
+	posted atomic.Bool // Executor has a Step that has not ended
+	woken  atomic.Bool // work has come since the last Step began
 	mu     sync.Mutex  // guards turns, and the functions of all groups
 	turns  []func() bool
 }
@@ -44,10 +45,13 @@ func (s *Stepped) add(turn func() bool) {
 }
 
 func (s *Stepped) stepLater() {
+	s.woken.Store(true)
 	if s.Executor != nil && !s.posted.Swap(true) {
 		s.Executor.Post(func() {
+			for s.woken.Swap(false) { // a slow Executor stands for a slow disk, and a hand-off is no further operation of it
+				s.Step()
+			}
 			s.posted.Store(false)
-			s.Step()
 		})
 	}
 }

@@ -18,10 +18,11 @@ var allowed = []rule{
 	{"protocol/operations", nil},
 	{"internal/lag", []string{"protocol/recordbatch"}},
 	{"internal/health", []string{"protocol/operations"}},
-	{"internal/diskpolicy", []string{"internal/machine"}},
 	{"internal/invariants", nil},
 	{"internal/testkit/testport", nil},
 	{"internal/testkit", []string{"internal/testkit/testport"}},
+	{"internal/machine", nil},
+	{"internal/diskpolicy", []string{"internal/machine"}},
 	{"internal/...", []string{"internal/clock"}},
 
 	// Security.
