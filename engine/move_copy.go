@@ -103,17 +103,26 @@ func (f *futureLog) advance(n int64) (caughtUp bool, err error) {
 			err = f.syncSegment(c)
 		}
 	}
-	if errors.Is(err, index.ErrDamaged) {
-		if err = f.log.RepairTxnIndexes(c.From.Base); err == nil {
-			err = segment.ErrGone
-		}
-	}
-	if errors.Is(err, segment.ErrGone) { // the next pass finds out what has changed
-		f.next = len(f.segments)
-		return false, partlog.ErrMoveLater
+	if err != nil {
+		return false, f.passFailed(c.From.Base, err)
 	}
 	f.skipComplete()
-	return f.next == len(f.segments) && f.passBytes <= caughtUpBytes, err
+	return f.next == len(f.segments) && f.passBytes <= caughtUpBytes, nil
+}
+
+// passFailed handles an error in the copy of the segment at base. It returns partlog.ErrMoveLater if the log has changed, or was
+// repaired, so that the next pass may succeed.
+func (f *futureLog) passFailed(base int64, err error) error {
+	switch {
+	case errors.Is(err, index.ErrDamaged):
+		if err := f.log.RepairTxnIndexes(base); err != nil && !errors.Is(err, segment.ErrGone) {
+			return err
+		}
+	case !errors.Is(err, segment.ErrGone):
+		return err
+	}
+	f.next = len(f.segments)
+	return partlog.ErrMoveLater
 }
 
 func (f *futureLog) skipComplete() {

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kserver/engine/index"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
@@ -34,10 +33,8 @@ func (f *futureLog) promote() error {
 		return partlog.ErrMoveLater
 	}
 	err := l.WhileAlone(f.promoteAlone)
-	if errors.Is(err, index.ErrDamaged) {
-		if err = l.RepairTxnIndexes(f.segments[f.next].From.Base); err == nil {
-			err = partlog.ErrMoveLater
-		}
+	if err != nil && f.next < len(f.segments) { // a deletion of the log does not wait for the move
+		err = f.passFailed(f.segments[f.next].From.Base, err)
 	}
 	if err != nil {
 		return err

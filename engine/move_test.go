@@ -208,6 +208,25 @@ func TestMoveOfADeletedLog(t *testing.T) {
 	x.expectOnlyIn("/a")
 }
 
+func TestDeletionDuringTheLastStepOfAMove(t *testing.T) {
+	fsys, clock := &watchedFS{FS: vfs.NewMem()}, newManualClock()
+	m, err := openForMoves(fsys, clock)
+	must(t, err)
+	l := create(t, m, testTP, testLogConfig())
+	appendBatch(t, l, batchSpec{})
+	must(t, m.MoveLog(l, "/b"))
+	fsys.once(vfs.OpWrite, "partition.metadata", func() {
+		appendBatch(t, l, batchSpec{})
+		appendBatch(t, l, batchSpec{padBytes: int(l.Config().SegmentBytes) - 100}) // so that two segments are left to copy
+		fsys.once(vfs.OpWrite, ".log", func() { must(t, m.Delete(testTP)) })
+	})
+	runFor(m, clock, 2*time.Minute)
+	if stats, left := m.MoveStats(), partitionDirsOf(fsys); stats.Failed > 0 || len(left) > 0 {
+		t.Errorf("%+v, with the directories %v", stats, left)
+	}
+	must(t, m.Close())
+}
+
 func TestMoveMustFitTheTarget(t *testing.T) {
 	x := newMoveFixture(t)
 	free, _, err := x.mem.FreeBytes("/b")
