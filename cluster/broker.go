@@ -16,6 +16,7 @@ import (
 	"kserver/cluster/link"
 	"kserver/cluster/metrics"
 	"kserver/cluster/peer"
+	"kserver/cluster/replica/fetcher"
 	"kserver/cluster/transport"
 	"kserver/engine"
 	"kserver/engine/vfs"
@@ -90,8 +91,12 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	if err := b.openMetrics(&cfg); err != nil {
 		return nil, err
 	}
+	var loops []fetcher.Loop
+	for _, loop := range b.front.Loops() {
+		loops = append(loops, loop)
+	}
 	b.Node, err = NewNode(cfg, Environment{
-		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(),
+		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Loops: loops, Connections: b.front.ClientConnections(),
 		Configure: b.configureNetwork, CheckSecurity: b.security.Check, ReportSecurity: b.security.Report, CloseRemoved: b.front.CloseRemoved,
 		NodePrincipals: b.security.NodePrincipals, Warm: b.warm, History: b.History, TopicHistory: b.history.ReadTopic, Load: b.history.Load,
 		ListenerFull: func() bool { return b.front.Stats().ListenersFull > 0 },

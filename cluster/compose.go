@@ -38,7 +38,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 	}
 	n.replicas = replica.NewManager(replica.Config{
 		NodeID: n.cfg.Broker.NodeID, Logs: n.logs, Logger: n.logger, Clock: n.env.Clock, Executor: n.env.Executor, Space: n.cfg.space,
-		Yield: n.env.Yield,
+		Yield: n.env.Yield, Loops: n.env.Loops,
 		Image: n.control.Image, Latest: n.control.LatestImage, Replication: n.cfg.Broker.Replication,
 		Blocked: func() bool { return n.control.Stalls.ThreadBlocked() },
 		Restore: n.restorer(), Remote: n.openReader(), RemoteStates: n.remoteStates(),

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
+	"kserver/cluster/replica/fetcher"
 	"kserver/cluster/transport"
 	"kserver/engine/objstore"
 	"kserver/internal/clock"
@@ -27,6 +28,8 @@ type Environment struct {
 	Controller handlers.Endpoint
 	// Do schedules a function that may block. bytes is the memory that it is expected to use.
 	Do func(bytes int64, run func())
+	// Loops are the event loops, for the replica fetchers. There may be none.
+	Loops []fetcher.Loop
 	// Peers creates the client for requests to other nodes.
 	Peers func(transport.Hooks) peer.Pool
 	// Sources creates the clients with which links read other clusters.
@@ -77,8 +80,6 @@ type Environment struct {
 	Disks serial.Executor
 	// SlowDevice is engine.Config.SlowDevice.
 	SlowDevice func(complete func())
-	// QuickDevice is engine.Config.QuickDevice.
-	QuickDevice func() bool
 	// NoTail is engine.Config.NoTail.
 	NoTail bool
 	// Limits is zero outside of simulations.

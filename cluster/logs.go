@@ -34,7 +34,7 @@ func (n *Node) openLogs() (err error) {
 	cfg.ScrubBytesPerSecond = float64(n.cfg.Broker.Scrub.BytesPerSecond)
 	cfg.Clock, cfg.Random, cfg.Background, cfg.Yield = n.env.Clock, n.env.Random, n.env.Disks, n.env.Yield
 	cfg.Majority = &n.majority
-	cfg.SlowDevice, cfg.QuickDevice, cfg.NoTail = n.env.SlowDevice, n.env.QuickDevice, n.env.NoTail
+	cfg.SlowDevice, cfg.NoTail = n.env.SlowDevice, n.env.NoTail
 	opened := make(chan struct{})
 	defer close(opened)
 	cfg.OnOffline = func(dir string, err error) {

@@ -61,6 +61,49 @@ func TestAppendNoWait(t *testing.T) {
 	}
 }
 
+// The same holds for a follower, however many batches it appends at once.
+func TestTryAppendAsFollower(t *testing.T) {
+	disk := vfs.NewFault(vfs.NewMem())
+	m := openManager(t, Config{FS: disk, Stepped: true})
+	defer m.Close()
+	cfg := testLogConfig()
+	cfg.SegmentBytes, cfg.SegmentIndexBytes, cfg.IndexIntervalBytes = 100_000, 1<<20, 1
+	l := create(t, m, testTP, cfg)
+	var g CommitGroup
+	next, refused := int64(0), 0
+	nextBatches := func(n int) (b []byte) {
+		for range n {
+			batch := batchSpec{padBytes: 100, ts: 1_700_000_000_000 + next}.build(t)
+			recordbatch.Batch(batch).SetBaseOffset(next)
+			b, next = append(b, batch...), next+1
+		}
+		return b
+	}
+	disk.StartLog()
+	for i := range 100 {
+		b, before := nextBatches(1+i%70), len(disk.Log())
+		_, err := g.TryAppendAsFollower(l, b, 0)
+		for _, op := range disk.Log()[before:] {
+			if err != nil || !strings.HasPrefix(op, string(vfs.OpWrite)) {
+				t.Fatalf("%s, with the result %v", op, err)
+			}
+		}
+		if errors.Is(err, ErrWouldBlock) {
+			refused++
+			_, err = g.AppendAsFollower(l, b, 0)
+		}
+		must(t, err)
+	}
+	if n := len(l.Segments()); l.LogEndOffset() != next || n < 3 || refused > 2*n {
+		t.Errorf("%d of %d records in %d segments, %d appends refused", l.LogEndOffset(), next, n, refused)
+	}
+	must(t, whileLocked(l, func() {
+		if _, err := g.TryAppendAsFollower(l, nextBatches(1), 0); !errors.Is(err, ErrWouldBlock) {
+			t.Errorf("with the lock held: %v", err)
+		}
+	}))
+}
+
 // countingInspector counts its calls, and returns err.
 type countingInspector struct {
 	calls int

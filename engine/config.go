@@ -132,8 +132,6 @@ type Config struct {
 	// SlowDevice, if set with Stepped, makes commit rounds overlap. It gets each write of the journal, and decides when that
 	// completes, unless the engine has to wait for it earlier.
 	SlowDevice func(complete func())
-	// QuickDevice, if set with Stepped, decides whether CommitGroup.CommitHere runs its round at once.
-	QuickDevice func() bool
 	// Yield, if set, is called between the steps of a long operation, where a simulation may run other events.
 	Yield func(step string)
 	// Random is the source of directory ids; default crypto/rand.Reader. Reads must not fail.
@@ -211,7 +209,7 @@ func (c *Config) EnsureDefaults() {
 
 func (c *Config) newRunner() background.Runner {
 	if c.Stepped {
-		return &background.Stepped{Executor: c.Background, InFlight: c.SlowDevice, TakesHelp: c.QuickDevice}
+		return &background.Stepped{Executor: c.Background, InFlight: c.SlowDevice}
 	}
 	return background.Goroutines{}
 }

@@ -167,8 +167,12 @@ func (w *walk) appendAsFollower(l *Log, p *modelPartition) error {
 	w.follow(l, p)
 	first := w.batch(p, l.LogEndOffset()+oneOf[int64](w, 0, 0, 3))
 	var g CommitGroup
-	defer g.CommitHere()
-	_, err := g.AppendAsFollower(l, append(first, w.batch(p, first.NextOffset()+oneOf[int64](w, 0, 0, 3))...), p.epoch)
+	defer g.CommitOn(nil, false)
+	batches := append(first, w.batch(p, first.NextOffset()+oneOf[int64](w, 0, 0, 3))...)
+	_, err := g.TryAppendAsFollower(l, batches, p.epoch)
+	if errors.Is(err, ErrWouldBlock) {
+		_, err = g.AppendAsFollower(l, batches, p.epoch)
+	}
 	return w.appended(l, p, err)
 }
 

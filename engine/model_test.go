@@ -180,8 +180,7 @@ func (w *walk) open() (err error) {
 		FS: w.fault, Dirs: modelDirs, Clock: w.clock, Stepped: true, SyncThreads: 1, Random: seededBytes{w.rand},
 		CheckpointBytes: oneOf[int64](w, 20_000, 1<<30, 1<<30), MaxOpenFiles: oneOf(w, 16, 4096), journalAfter: 1,
 		JournalBytes: commit.MinJournalFiles * oneOf[int64](w, -1, 16<<10, 512<<10, 512<<10), SlowDevice: w.device.write,
-		QuickDevice: func() bool { return oneOf(w, true, false, false) },
-		mixRounds:   func(commits int) int { return oneOf(w, 0, 0, w.rand.IntN(commits+1)) },
+		mixRounds: func(commits int) int { return oneOf(w, 0, 0, w.rand.IntN(commits+1)) },
 	}
 	if w.away {
 		cfg.JournalDir = "/journals"

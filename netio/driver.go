@@ -37,6 +37,10 @@ type driver interface {
 	// kernel no longer refers to the connection.
 	detach(c *Conn)
 
+	// watch calls the function of the watch in a slot after each wait that finds fd readable. When that returns false, the driver calls
+	// Loop.endWatch.
+	watch(fd int, slot uint32) error
+
 	// submit starts an operation on a file.
 	submit(op fileOp)
 

@@ -49,6 +49,7 @@ type Loop struct {
 	freeReq []*Request // for reuse
 
 	attempts attempts
+	watches  []*watch // by slot, nil: free
 
 	idle      connList // all connections, longest idle first
 	stalled   connList // connections with unsent output, longest stalled first

@@ -20,10 +20,11 @@ const (
 
 	epollConn = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
 
-	// Slot values for events that do not belong to a connection. With slotListener, the generation
-	// field holds the listener's index.
+	// Slot values for events that do not belong to a connection. The generation field holds the index of the listener or
+	// the watch.
 	slotMail     = ^uint32(0)
 	slotListener = ^uint32(0) - 1
+	slotWatch    = ^uint32(0) - 2
 )
 
 // epollDriver is the epoll(7) back-end. Sockets are registered once, edge-triggered for both
@@ -99,6 +100,9 @@ func (d *epollDriver) dispatch(ev *unix.EpollEvent) {
 		if int(h.gen) < len(l.listeners) && l.listeners[h.gen] != nil {
 			d.queueAccept(l.listeners[h.gen])
 		}
+		return
+	case slotWatch:
+		d.watched(h.gen)
 		return
 	}
 	c := l.conn(h)
@@ -238,6 +242,22 @@ func (d *epollDriver) awaitWritable(*Conn) {}
 
 // detach completes at once, because closing the socket removes it from the epoll set.
 func (d *epollDriver) detach(c *Conn) { d.loop.onDetached(c) }
+
+// watch is level-triggered, because a call may leave bytes in the socket.
+func (d *epollDriver) watch(fd int, slot uint32) error {
+	return d.add(fd, unix.EPOLLIN, slotWatch, slot)
+}
+
+func (d *epollDriver) watched(slot uint32) {
+	w := d.loop.watches[slot]
+	if w.readable() {
+		return
+	}
+	if err := unix.EpollCtl(d.fd, unix.EPOLL_CTL_DEL, w.fd, nil); err != nil {
+		panic(fmt.Sprintf("netio: the watched socket %d was closed: %v", w.fd, err))
+	}
+	d.loop.endWatch(slot)
+}
 
 func (d *epollDriver) submit(op fileOp) { d.files.submit(op) }
 

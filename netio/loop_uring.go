@@ -21,6 +21,7 @@ const (
 	opPoll
 	opCancel
 	opFile
+	opWatch
 )
 
 // Layout of user data: kind (8 bits), generation (24), slot (32).
@@ -156,6 +157,8 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 		d.polled(d.conn(h), e)
 	case opFile:
 		d.files.take(h.slot).complete(e.Res)
+	case opWatch:
+		d.watched(h.slot, e)
 	case opCancel: // the cancelled operation has its own completion
 	default:
 		panic(fmt.Sprintf("netio: completion of unknown kind, user data %#x", e.UserData))
@@ -407,6 +410,21 @@ func (d *uringDriver) accepted(h handle, e uring.CQE) {
 		d.loop.onUnlistened(ln)
 	case ln.accepting:
 		d.listen(ln)
+	}
+}
+
+// watch arms a single poll, which completes at once if the last call has left bytes in the socket.
+func (d *uringDriver) watch(fd int, slot uint32) error {
+	s := d.sqe()
+	s.PrepPoll(fd, unix.POLLIN)
+	s.UserData = userData(opWatch, handle{slot: slot})
+	return nil
+}
+
+func (d *uringDriver) watched(slot uint32, e uring.CQE) {
+	w := d.loop.watches[slot]
+	if e.Res < 0 || !w.readable() || d.watch(w.fd, slot) != nil {
+		d.loop.endWatch(slot)
 	}
 }
 

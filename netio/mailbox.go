@@ -19,7 +19,8 @@ import (
 // connection, and those are bounded.
 type mailbox struct {
 	fd     int
-	asleep atomic.Bool // set by the loop before it waits, cleared by the sender that wakes it
+	asleep atomic.Bool   // set by the loop before it waits, cleared by the sender that wakes it
+	gone   chan struct{} // closed by close: the loop will run nothing more
 
 	mu     sync.Mutex
 	queue  []func()   // guarded by mu
@@ -35,7 +36,7 @@ func newMailbox() (*mailbox, error) {
 	if err != nil {
 		return nil, fmt.Errorf("netio: eventfd: %w", err)
 	}
-	return &mailbox{fd: fd}, nil
+	return &mailbox{fd: fd, gone: make(chan struct{})}, nil
 }
 
 // one is the value written to the eventfd. Byte order does not matter: any non-zero value wakes the loop.
@@ -113,5 +114,6 @@ func (m *mailbox) close() error {
 	defer m.mu.Unlock()
 	m.closed = true
 	m.queue = nil
+	close(m.gone)
 	return unix.Close(m.fd)
 }

@@ -137,6 +137,9 @@ func (s *Server) Accept(name string) error {
 	return s.accept(func(ln *listener) bool { return ln.name == name })
 }
 
+// StartLoops starts the loops, as the first Accept or Start does.
+func (s *Server) StartLoops() error { return s.accept(func(*listener) bool { return false }) }
+
 // Start starts accepting on every listener.
 func (s *Server) Start() error { return s.accept(func(*listener) bool { return true }) }
 

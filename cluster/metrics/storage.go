@@ -12,7 +12,7 @@ func (c *catalogue) storage(src *Sources) {
 	evicted := c.counter("log_producer_evictions_total", "Entries of producer state that were evicted before they expired.")
 	blocked := c.counter("log_blocked_appends_total", "Appends that an event loop handed over because they might wait for the disk, "+
 		"by reason: roll (a new segment), file (one must be opened or read), space (the free space must be measured), "+
-		"lock (other work on the log may be waiting), index (an abort marker or several batches), sync (earlier segments first), "+
+		"lock (other work on the log may be waiting), index (an abort marker), sync (earlier segments first), "+
 		"isolation (with several disks, any write may hang; usually the loop then writes itself).", "reason")
 
 	online := c.gauge("log_dir_online", "1 while a log directory is online, 0 after it has failed. Kafka: OfflineLogDirectoryCount counts the failed directories.", "dir")

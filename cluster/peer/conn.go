@@ -1,9 +1,7 @@
 package peer
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -54,6 +52,9 @@ func (l *lane) connect(timeout time.Duration) (net.Conn, net.Conn, versions, err
 	ctx, cancel := context.WithTimeout(l.p.closing, timeout)
 	defer cancel()
 	bare, err := l.p.cfg.Dial(ctx, "tcp", l.to.Addr())
+	if tcp, ok := bare.(*net.TCPConn); ok && l.loop != nil {
+		bare, err = newLoopSocket(tcp, l.loop)
+	}
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -168,101 +169,6 @@ func (l *lane) sharedRoundTripper(conn net.Conn, correlation *int32, lost <-chan
 			return nil, ErrDisconnected
 		}
 	}
-}
-
-// readBufferBytes is the size of the read buffer. The rest of a large response is read directly into its frame.
-const readBufferBytes = 16 << 10
-
-// read passes responses to their calls until the connection is lost. It reports whether the expected
-// node sent any response.
-func (l *lane) read(conn net.Conn) (answered bool, err error) {
-	r := bufio.NewReaderSize(conn, readBufferBytes)
-	for ; ; answered = true {
-		n, err := readLength(r, l.p.cfg.MaxResponseBytes)
-		if err != nil {
-			return answered, err
-		}
-		if err := l.receive(r, n); err != nil {
-			_, wrong := errors.AsType[*WrongNodeError](err)
-			return answered && !wrong, err
-		}
-	}
-}
-
-// receive passes the next response, of n bytes, to its call.
-func (l *lane) receive(r io.Reader, n int) error {
-	c := l.next()
-	if c == nil {
-		return errors.New("received a response without a pending request")
-	}
-	if memory := l.p.memory; memory != nil {
-		if err := memory.Acquire(l.p.closing, int64(n)); err != nil {
-			return err
-		}
-		defer memory.Release(int64(n))
-	}
-	if b, ok := c.req.(*BufferedRequest); ok {
-		b.Connection = r
-	}
-	frame := frameFor(c.req, n)
-	if _, err := io.ReadFull(r, frame); err != nil {
-		return err
-	}
-	resp, err := l.decode(frame, c.req, c.correlation)
-	if err != nil {
-		return err
-	}
-	code := firstError(resp)
-	if !c.own && (code == protocol.ClusterAuthorizationFailed || code == protocol.TopicAuthorizationFailed) {
-		l.p.cfg.Failed(l.to, fmt.Errorf("%w: %s failed with %s", ErrNotAuthorized, protocol.APIName(c.req.Key()), code))
-	}
-	if code == protocol.InconsistentClusterID {
-		l.setConn(nil) // closed by this side, so Disconnected must not report the expected node
-		err = &WrongNodeError{NodeID: -1}
-	}
-	l.finish(c, resp, nil)
-	return err
-}
-
-// next returns the oldest call in flight, or nil if there is none.
-func (l *lane) next() *call {
-	l.p.mu.Lock()
-	defer l.p.mu.Unlock()
-	if len(l.inFlight) == 0 {
-		return nil
-	}
-	return l.inFlight[0]
-}
-
-// tlsAlert and tlsMajor are the first bytes that a TLS listener sends to a plaintext client.
-const tlsAlert, tlsMajor = 0x15, 0x03
-
-// readFrame reads one response and returns it without the length prefix. The parameter most is the
-// size limit in bytes. The caller owns the result.
-func readFrame(r io.Reader, most int) ([]byte, error) {
-	n, err := readLength(r, most)
-	if err != nil {
-		return nil, err
-	}
-	frame := make([]byte, n)
-	_, err = io.ReadFull(r, frame)
-	return frame, err
-}
-
-// readLength reads the length prefix of a response, and checks it against the limit most.
-func readLength(r io.Reader, most int) (int, error) {
-	var length [4]byte
-	if _, err := io.ReadFull(r, length[:]); err != nil {
-		return 0, err
-	}
-	if length[0] == tlsAlert && length[1] == tlsMajor {
-		return 0, fmt.Errorf("the node responded with TLS: %w", ErrSecurityProtocol)
-	}
-	n := binary.BigEndian.Uint32(length[:])
-	if int64(n) > int64(most) {
-		return 0, fmt.Errorf("response of %d bytes exceeds the limit of %d: is this a Kafka listener?", n, most)
-	}
-	return int(n), nil
 }
 
 // parse decodes the response to req. The result may alias frame.

@@ -6,7 +6,7 @@
 //
 // Each pair of node and class has its own connection, opened on demand. A connection has two
 // goroutines: one connects and writes; the other reads, and so detects a lost connection at once.
-// Queued requests are written together. A replica fetcher writes its small requests itself.
+// Queued requests are written together. A replica fetcher writes its small requests itself, and an event loop reads for it (loop.go).
 //
 // A connection carries requests only after the node id and cluster id of the remote end are verified
 // (identity.go). A connection to the wrong node is closed, and the next attempt resolves the name again.

@@ -21,6 +21,7 @@ import (
 type lane struct {
 	laneKey
 	p      *pool
+	loop   Loop                   // reads the responses, if not nil
 	wake   chan struct{}          // signaled after a call is queued
 	writer atomic.Pointer[writer] // of the latest connection
 
@@ -77,7 +78,7 @@ func (l *lane) needed() bool {
 // serve writes requests to a new connection until it closes, and reports whether the node sent any response.
 func (l *lane) serve(conn, socket net.Conn, versions versions) (answered bool) {
 	l.setConn(socket)
-	if tcp, ok := socket.(*net.TCPConn); ok {
+	if tcp, ok := socket.(tcpSocket); ok {
 		l.watch(tcp)
 	}
 	defer context.AfterFunc(l.p.closing, func() { _ = conn.Close() })()
@@ -85,7 +86,7 @@ func (l *lane) serve(conn, socket net.Conn, versions versions) (answered bool) {
 	var err error
 	l.p.running.Go(func() {
 		defer close(lost)
-		answered, err = l.read(conn)
+		answered, err = l.read(conn, socket)
 		err = cmp.Or(l.lost(), err)
 		_ = conn.Close()
 	})

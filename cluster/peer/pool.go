@@ -90,6 +90,9 @@ func (p *pool) enqueue(key laneKey, c *call, timeout time.Duration) (l *lane, al
 	}
 	if l = p.lanes[key]; l == nil {
 		l = &lane{laneKey: key, p: p, wake: make(chan struct{}, 1)}
+		if b, ok := c.req.(*BufferedRequest); ok {
+			l.loop = b.Loop
+		}
 		p.lanes[key] = l
 		p.running.Go(l.run)
 	}

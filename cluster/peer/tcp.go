@@ -1,9 +1,11 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -74,22 +76,40 @@ func silenceLeft(info *unix.TCPInfo) time.Duration {
 	return maxSilence + 2*roundTrip - silence
 }
 
-// watch closes the lane's socket if requests wait for a silent host. It ends when the socket is closed.
-func (l *lane) watch(socket *net.TCPConn) {
-	var info *unix.TCPInfo
+// tcpSocket is a *net.TCPConn or a *loopSocket.
+type tcpSocket interface {
+	net.Conn
+	syscall.Conn
+}
+
+// control calls f with the descriptor of a socket, which stays open meanwhile.
+func control(socket syscall.Conn, f func(fd int) error) error {
 	raw, err := socket.SyscallConn()
 	if err != nil {
-		return
+		return err
 	}
-	closed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
-	if closed != nil || err != nil {
+	closed := raw.Control(func(fd uintptr) { err = f(int(fd)) })
+	return cmp.Or(closed, err)
+}
+
+// watch closes the lane's socket if requests wait for a silent host. It ends when the socket is closed.
+func (l *lane) watch(socket tcpSocket) {
+	var info *unix.TCPInfo
+	err := control(socket, func(fd int) (err error) {
+		info, err = unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		return err
+	})
+	if err != nil {
 		return // the requests still have their timeouts
 	}
 	left := silenceLeft(info)
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
 	if left <= 0 && l.conn == socket && len(l.inFlight) > 0 {
-		_ = socket.SetLinger(0) // or the kernel would deliver the failed requests when the link returns
+		// Without a reset, the kernel would deliver the failed requests when the link returns.
+		_ = control(socket, func(fd int) error {
+			return unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+		})
 		l.disconnect(fmt.Errorf("the host has been silent for more than %v", maxSilence))
 		return
 	}

@@ -8,6 +8,14 @@ import (
 	"kserver/protocol"
 )
 
+func (p follower) InStep(highWatermark int64) bool {
+	if !p.activated.Load() || !p.log.Loaded() {
+		return false
+	}
+	h := holdingsOf(p.log)
+	return h.State == engine.Complete && h.end >= p.copyEnd(highWatermark) && p.log.LatestEpoch() >= p.assignedIn.Load()
+}
+
 // Admit decides whether a response may continue a compacted log, and marks an unfinished copy.
 func (p follower) Admit(epoch int32, data *kmsg.FetchResponseTopicPartition) (_ fetcher.Verdict, err error) {
 	if !p.log.Config().Compact {

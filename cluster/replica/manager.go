@@ -83,6 +83,8 @@ type Config struct {
 	Remote Remote
 	// Executor creates the executor for a fetcher. The default is serial.New.
 	Executor func() serial.Executor
+	// Loops run the fetchers. Without any, goroutines do.
+	Loops []fetcher.Loop
 	// Yield is called between the steps of a long operation, where a simulation may run other events. It may be nil.
 	Yield       func(step string)
 	Replication configs.Replication
@@ -155,7 +157,7 @@ func NewManager(cfg Config) *Manager {
 	m.fetchers = fetcher.NewSet(fetcher.Config{
 		NodeID: cfg.NodeID, Logs: cfg.Logs, Logger: cfg.Logger, Clock: cfg.Clock, Image: cfg.Image, Peers: cfg.Peers, Nodes: cfg.Nodes,
 		BrokerEpoch: cfg.BrokerEpoch, RemoteStates: cfg.RemoteStates, Executor: cfg.Executor, Yield: cfg.Yield,
-		Replication: cfg.Replication, Contacts: m.lease.Contacts(),
+		Replication: cfg.Replication, Contacts: m.lease.Contacts(), Loops: cfg.Loops,
 	})
 	m.moves.Store(&moves{})
 	m.Configure(&cfg.Replication)

@@ -123,11 +123,6 @@ func (l *life) hangDisk(d time.Duration) {
 	l.disks.blocked = l.hung
 }
 
-// syncsAtOnce is cluster.Environment.QuickDevice.
-func (l *life) syncsAtOnce() bool {
-	return l.w.savesHandOff() && !l.hung.After(l.w.Now()) && l.diskDelay() == 0
-}
-
 // savesHandOff decides whether a thread does work that it could pass on. Only every sixth seed does so, because a hand-off lets more
 // events come in between.
 func (w *world) savesHandOff() bool { return w.cfg.Seed%6 == 5 && pick(w, true, true, false) }

@@ -125,7 +125,7 @@ func (m *machine) open() {
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
 		Clock: r.life, Executor: r.thread, Yield: r.yield, Random: r.life, Sources: r.connect,
 		Publishing: func(image *metadata.MetadataImage) { r.applying = image },
-		Disks:      r.disks, SlowDevice: r.slowDevice(), QuickDevice: r.syncsAtOnce, Limits: w.shape.Limits, Store: store, NoTail: w.noTail,
+		Disks:      r.disks, SlowDevice: r.slowDevice(), Limits: w.shape.Limits, Store: store, NoTail: w.noTail,
 	})
 	if errors.Is(err, cluster.ErrRestart) && !r.fault.Crashed() {
 		r.closed = true

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"kserver/cluster/peer"
@@ -34,7 +35,7 @@ func (p *peerCertificates) add(to peer.Node, socket net.Conn) {
 }
 
 func isClosed(socket net.Conn) bool {
-	tcp, ok := socket.(*net.TCPConn)
+	tcp, ok := socket.(syscall.Conn)
 	if !ok {
 		return true
 	}

@@ -96,13 +96,13 @@ func (x *File[E]) Append(e E) error {
 	return nil
 }
 
-// AppendsAtOnce reports whether the next Append only changes memory, or writes to cached pages of an open file.
-func (x *File[E]) AppendsAtOnce() bool {
+// AppendsAtOnce reports whether the next n calls of Append only change memory, or write to cached pages of an open file.
+func (x *File[E]) AppendsAtOnce(n int) bool {
 	if !x.mu.TryLock() {
 		return false
 	}
 	defer x.mu.Unlock()
-	if (x.entriesIn(x.tail)+1)%tailEntries != 0 {
+	if x.entriesIn(x.tail)%tailEntries+n < tailEntries {
 		return true
 	}
 	f := x.owner.OpenedIndex(x.codec.kind)

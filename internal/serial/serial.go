@@ -3,7 +3,10 @@
 // own executor.
 package serial
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // Executor runs functions one at a time, in the order of Post.
 type Executor interface {
@@ -20,7 +23,7 @@ func New() Executor { return &queue{} }
 type queue struct {
 	mu      sync.Mutex
 	posted  []func()
-	running bool // run has a goroutine, or Run is calling a function
+	running bool // run has a goroutine, or Begin is calling a function
 }
 
 // keptFunctions is the largest list capacity that an idle queue keeps for reuse.
@@ -40,15 +43,32 @@ func (q *queue) Post(f func()) {
 // Run is like e.Post, but calls f on the caller's goroutine if e is from New and has nothing to run.
 // That saves starting and waking a goroutine. The caller must hold no lock that f may take.
 func Run(e Executor, f func()) {
+	Begin(e, func() func() {
+		f()
+		return nil
+	})
+}
+
+// Begin is like Run for a caller that must not wait. first may return the rest of its work, which then runs on e's goroutine, before any
+// other function.
+func Begin(e Executor, first func() (rest func())) {
 	q, ok := e.(*queue)
 	if !ok || !q.claim() {
-		e.Post(f)
+		e.Post(func() {
+			if rest := first(); rest != nil {
+				rest()
+			}
+		})
 		return
 	}
-	f()
+	rest := first()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.running = len(q.posted) > 0; q.running {
+	if rest != nil {
+		q.posted = slices.Insert(q.posted, 0, rest)
+	}
+	q.running = len(q.posted) > 0
+	if q.running {
 		go q.run()
 	}
 }

@@ -77,3 +77,24 @@ func TestRun(t *testing.T) {
 		}
 	})
 }
+
+// TestBegin: the rest of a function runs on the executor's goroutine, but before all that was posted meanwhile.
+func TestBegin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := New()
+		var order []int
+		release := make(chan struct{})
+		for _, base := range []int{0, 10} { // the second finds the executor busy
+			Begin(e, func() func() {
+				e.Post(func() { order = append(order, base+3) })
+				order = append(order, base+1)
+				return func() { <-release; order = append(order, base+2) }
+			})
+		}
+		close(release)
+		synctest.Wait()
+		if !slices.Equal(order, []int{1, 2, 3, 11, 12, 13}) {
+			t.Errorf("the functions ran in the order %v", order)
+		}
+	})
+}

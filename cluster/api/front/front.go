@@ -119,7 +119,7 @@ func (f *Front) Serve(b *handlers.Broker) error {
 			return err
 		}
 	}
-	return nil
+	return f.server.StartLoops() // the replica fetchers need them
 }
 
 // Start starts accepting client connections.

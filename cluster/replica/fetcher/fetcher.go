@@ -29,7 +29,8 @@ import (
 // partitions whose log ends below the leader's high watermark. So producers do not wait while the
 // leader reads old records from disk and sends them.
 //
-// All methods run on exec, as do all functions that they post.
+// All methods run on exec, as do all functions that they post. An idle exec runs on the thread that has read a response or has finished
+// its sync, so in the steady state an event loop does all the work.
 type fetcher struct {
 	set    *Set
 	cfg    *Config // of set
@@ -39,6 +40,9 @@ type fetcher struct {
 
 	pair      *fetcher
 	isCatchUp bool // this is the catch-up fetcher of the pair
+	// brief makes the first pass over a response (response.go), and loop reads and commits for it. A simulation has no loop.
+	brief bool
+	loop  Loop
 
 	parts     map[metadata.PartitionID]*partition
 	changed   []*partition // partitions to list in the next request, each once
@@ -87,14 +91,19 @@ const (
 	metadataBackoff = 100 * time.Millisecond
 )
 
-// newFetcher creates the index-th fetcher for a leader, together with its catch-up fetcher.
-func (s *Set) newFetcher(leader int32, index int) *fetcher {
+// newFetcher creates the index-th fetcher for a leader, together with its catch-up fetcher. The fetchers of an isolated directory
+// stay off the event loops, because any of their writes may hang.
+func (s *Set) newFetcher(leader int32, index int, isolated bool) *fetcher {
 	exec := s.cfg.Executor()
 	one := func(index int) *fetcher {
 		return &fetcher{set: s, cfg: &s.cfg, leader: leader, index: index, exec: exec, parts: map[metadata.PartitionID]*partition{}}
 	}
 	f, catchUp := one(2*index), one(2*index+1)
 	f.pair, catchUp.pair, catchUp.isCatchUp = catchUp, f, true
+	f.brief = !isolated
+	if loops := s.cfg.Loops; f.brief && len(loops) > 0 {
+		f.loop = loops[len(s.all)%len(loops)]
+	}
 	return f
 }
 
@@ -298,20 +307,13 @@ func (f *fetcher) fetch() {
 	f.inFlight++
 	f.sent++
 	small := len(f.changed)+len(f.forgotten) <= smallFetchPartitions
-	number, req := f.sent, &peer.BufferedRequest{Request: f.request(), Buffer: &f.buffer, Small: small}
-	class := "fetch-" + strconv.Itoa(f.index*maxFetchesInFlight+number%maxFetchesInFlight)
+	r := &response{number: f.sent, request: &peer.BufferedRequest{Request: f.request(), Buffer: &f.buffer, Small: small, Loop: f.loop}}
+	class := "fetch-" + strconv.Itoa(f.index*maxFetchesInFlight+r.number%maxFetchesInFlight)
 	f.cfg.Contacts.Asked(f.leader)
-	f.cfg.Peers.Send(node, class, req, cfg.FetchWaitMax+cfg.SocketTimeout, func(r kmsg.Response, err error) {
-		if err == nil {
-			f.cfg.Contacts.Responded(f.leader)
-		}
-		// The connection has no other request, so its goroutine can append what it has just read.
-		serial.Run(f.exec, func() {
-			f.handleResponse(number, r, err)
-			if err == nil {
-				req.Release()
-			}
-		})
+	f.cfg.Peers.Send(node, class, r.request, cfg.FetchWaitMax+cfg.SocketTimeout, func(body kmsg.Response, err error) {
+		r.body, _ = body.(*kmsg.FetchResponse)
+		r.err = err
+		f.receive(r)
 	})
 }
 
@@ -403,38 +405,6 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	return req
 }
 
-// handleResponse handles the response to the fetch with the given number. Nothing may refer to the bytes
-// of the response afterwards.
-func (f *fetcher) handleResponse(number int, r kmsg.Response, err error) {
-	f.inFlight--
-	if f.closed {
-		return
-	}
-	overtaken := number != f.sent
-	resp, _ := r.(*kmsg.FetchResponse)
-	switch {
-	case overtaken && (err != nil || resp.ErrorCode != 0):
-		// Ignore the error: a later fetch has already continued the session.
-	case err != nil:
-		f.cfg.Logger.Debug("fetch from a leader failed", "leader", f.leader, "err", err)
-		f.session = 0
-		f.pause()
-	case resp.ErrorCode != 0: // the session is lost; start a new one
-		f.session = 0
-		if c := protocol.ErrorCode(resp.ErrorCode); c != protocol.FetchSessionIDNotFound && c != protocol.InvalidFetchSessionEpoch {
-			f.cfg.Logger.Warn("the leader rejected a replica fetch", "leader", f.leader, "err", c)
-			f.pause()
-		}
-	default:
-		if !overtaken && f.session != resp.SessionID {
-			f.session, f.epoch, f.sessionless = resp.SessionID, protocol.InitialSessionEpoch+1, resp.SessionID == protocol.NoSession
-		}
-		f.processPartitions(number, resp)
-		return
-	}
-	f.fetch()
-}
-
 // pause stops fetching for the backoff time.
 func (f *fetcher) pause() {
 	if f.paused {
@@ -449,32 +419,3 @@ func (f *fetcher) pause() {
 
 // maxFetchBackoff limits the pause after a failure. The connection has its own, growing backoff.
 const maxFetchBackoff = 50 * time.Millisecond
-
-// processPartitions processes the partitions of a fetch response.
-func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
-	w := &syncWait{f: f, began: f.cfg.Clock.Now()}
-	w.pending.Store(1)
-	f.processing = w
-	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		for j := range t.Partitions {
-			data := &t.Partitions[j]
-			part := f.parts[metadata.PartitionID{TopicID: t.TopicID, Index: data.Partition}]
-			if part != nil && part.state == fetching && part.requestedIn > 0 && number >= part.requestedIn {
-				f.cfg.Yield("processing a fetched partition")
-				f.processPartition(part, data)
-			}
-		}
-	}
-	synced := f.syncHere(w)
-	f.commit()
-	f.truncate()
-	f.fetchLogStartOffsets()
-	f.processing, f.syncing, f.unsyncedBytes = nil, f.syncing+1, f.unsyncedBytes+w.bytes
-	if synced {
-		w.done()
-		return
-	}
-	w.Reached(0, nil)
-	f.fetch()
-}

@@ -9,8 +9,10 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/replica/purgatory"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol/recordbatch"
 )
@@ -27,11 +29,16 @@ func (r logOnly) Log() *engine.Log                                              
 func (logOnly) Role() Role                                                      { return Role{} }
 func (logOnly) Admit(int32, *kmsg.FetchResponseTopicPartition) (Verdict, error) { return Append, nil }
 func (logOnly) LeaderResponded(int32, *kmsg.FetchResponseTopicPartition)        {}
+func (r logOnly) InStep(highWatermark int64) bool                               { return r.log.LogEndOffset() >= highWatermark }
+func (logOnly) Appended(int32, int64) error                                     { return nil }
+func (logOnly) WaitSynced(int64, purgatory.Reached) (bool, error)               { return false, nil }
 func (logOnly) Truncated()                                                      {}
 
 // following returns a fetcher with one empty partition, in leader epoch 1.
-func following(t *testing.T) (*fetcher, *partition) {
-	logs, err := engine.OpenLogManager(engine.Config{FS: vfs.NewMem(), Dirs: []string{"/data"}, DiskReserveBytes: -1, Stepped: true})
+func following(t *testing.T) (*fetcher, *partition) { return followingOn(t, vfs.NewMem()) }
+
+func followingOn(t *testing.T, disk vfs.FS) (*fetcher, *partition) {
+	logs, err := engine.OpenLogManager(engine.Config{FS: disk, Dirs: []string{"/data"}, DiskReserveBytes: -1, Stepped: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,8 +50,8 @@ func following(t *testing.T) (*fetcher, *partition) {
 	log.Follow(1)
 	f := NewSet(Config{
 		Logs: logs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)), Executor: serial.New, Yield: func(string) {},
-		BrokerEpoch: func() int64 { return 1 }, Replication: configs.Replication{FetchMaxBytes: 1, LargeFetchBytes: 4},
-	}).newFetcher(2, 0)
+		Clock: clock.System, BrokerEpoch: func() int64 { return 1 }, Replication: configs.Replication{FetchMaxBytes: 1, LargeFetchBytes: 4},
+	}).newFetcher(2, 0, false)
 	return f, f.takeOver(logOnly{log: log}, 1)
 }
 

@@ -66,6 +66,11 @@ func (part *partition) moveTo(next int64, lastEpoch int32) {
 	part.next, part.lastEpoch, part.requestedIn = next, lastEpoch, 0
 }
 
+// awaits reports whether the response to the fetch with the given number is about the partition's next offset.
+func (part *partition) awaits(number int) bool {
+	return part.state == fetching && part.requestedIn > 0 && number >= part.requestedIn
+}
+
 // processPartition processes one partition of a fetch response.
 func (f *fetcher) processPartition(part *partition, data *kmsg.FetchResponseTopicPartition) {
 	switch code := protocol.ErrorCode(data.ErrorCode); {
@@ -139,18 +144,29 @@ func (f *fetcher) append(part *partition, data *kmsg.FetchResponseTopicPartition
 			f.failed(part, err)
 			return
 		}
-		part.failing = false
-		f.processing.bytes += len(data.RecordBatches)
-		pause := f.pauseAfter(part, len(data.RecordBatches), info.LastOffset+1, data.HighWatermark)
-		part.moveTo(info.LastOffset+1, log.LatestEpoch())
-		size := part.size.after(data.HighWatermark-part.next, pause > 0)
-		f, part = f.scheduleNext(part, pause, part.next < data.HighWatermark)
-		part.size = size
+		f, part = f.appended(part, data, info)
 	}
+	f.takeOffsets(part, data)
+}
+
+// appended moves a partition past the records that were just appended. Its results are those of scheduleNext.
+func (f *fetcher) appended(part *partition, data *kmsg.FetchResponseTopicPartition, info engine.AppendInfo) (*fetcher, *partition) {
+	part.failing = false
+	f.processing.bytes += len(data.RecordBatches)
+	pause := f.pauseAfter(part, len(data.RecordBatches), info.LastOffset+1, data.HighWatermark)
+	part.moveTo(info.LastOffset+1, part.log.LatestEpoch())
+	size := part.size.after(data.HighWatermark-part.next, pause > 0)
+	f, part = f.scheduleNext(part, pause, part.next < data.HighWatermark)
+	part.size = size
+	return f, part
+}
+
+// takeOffsets is followOffsets, after which the leader hears of a new log start offset.
+func (f *fetcher) takeOffsets(part *partition, data *kmsg.FetchResponseTopicPartition) {
 	f.cfg.Yield("taking the leader's offsets")
 	if err := part.followOffsets(data); err != nil {
 		f.failed(part, err)
-	} else if log.LogStartOffset() != part.start {
+	} else if part.log.LogStartOffset() != part.start {
 		f.markChanged(part)
 	}
 }
@@ -166,7 +182,7 @@ func (f *fetcher) appendInGroup(part *partition, batches []byte) (engine.AppendI
 
 // commit asks for the commit round of the appends so far. It does not block.
 func (f *fetcher) commit() {
-	f.commits.Commit()
+	f.commits.CommitOn(f.loop, false)
 	f.uncommitted = 0
 }
 

@@ -30,10 +30,17 @@ type Config struct {
 	BrokerEpoch  func() int64
 	RemoteStates RemoteStates
 	Executor     func() serial.Executor
+	Loops        []Loop
 	Yield        func(step string)
 	Replication  configs.Replication
 	// Contacts is told which leaders answer.
 	Contacts *lease.Contacts
+}
+
+// Loop is an event loop that reads a fetcher's responses, and commits its appends.
+type Loop interface {
+	peer.Loop
+	engine.EventLoop
 }
 
 // Set holds a broker's replica fetchers. The num.replica.fetchers for each leader are divided among the log directories,
@@ -101,7 +108,7 @@ func (s *Set) of(leader int32, p Replica) *fetcher {
 	key := s.key(leader, slices.Index(s.dirs, dir), p)
 	f := s.all[key]
 	if f == nil {
-		f = s.newFetcher(leader, key.index)
+		f = s.newFetcher(leader, key.index, p.Log().Isolated())
 		s.all[key] = f
 	}
 	return f

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/internal/planted"
+	"kserver/internal/serial"
 	"kserver/protocol"
 )
 
@@ -20,8 +21,6 @@ import (
 const (
 	// overlapAfter is the duration of a sync from which overlapping gains more than its additional requests cost.
 	overlapAfter = 4 * time.Millisecond
-	// smallResponseBytes is the size up to which the hand-offs to the committer and back are much of the cost of a response.
-	smallResponseBytes = 8 << 10
 	// maxUnsyncedBytes stops a fetcher from overlapping. So at most this and one more response are unsynced.
 	maxUnsyncedBytes = 4 << 20
 )
@@ -53,10 +52,11 @@ func (f *fetcher) awaitSync(part *partition) {
 // may be called on any goroutine.
 func (w *syncWait) Reached(int32, error) {
 	if w.pending.Add(-1) == 0 {
-		w.f.exec.Post(w.done)
+		serial.Run(w.f.exec, w.done)
 	}
 }
 
+// done sends the next fetch. It never waits.
 func (w *syncWait) done() {
 	f := w.f
 	f.syncing, f.unsyncedBytes = f.syncing-1, f.unsyncedBytes-w.bytes
@@ -65,16 +65,6 @@ func (w *syncWait) done() {
 	}
 	f.fetch()
 	f.reportSynced()
-}
-
-// syncHere runs the commit round for a response if the fetcher would only wait for it, and reports whether that has ended the wait. One
-// goroutine then reads the response, appends, syncs and sends the next fetch.
-func (f *fetcher) syncHere(w *syncWait) bool {
-	if w.pending.Load() == 1 || w.bytes > smallResponseBytes || f.overlaps || len(f.pair.parts) > 0 {
-		return false
-	}
-	f.commits.CommitHere()
-	return w.pending.Load() == 1
 }
 
 // waitsForSync reports whether the next fetch must wait until more is synced.

@@ -38,8 +38,6 @@ type Loop interface {
 	Wake()
 	// Drive must be called before waiting for the loop's work. If no other goroutine will do that work, the caller does it.
 	Drive()
-	// TakesHelp reports whether the caller may do the work of a turn now, instead of calling Wake.
-	TakesHelp() bool
 	// Stop waits for the current turn. It may be called again, and without Start.
 	Stop()
 }
@@ -92,8 +90,6 @@ func (l *loop) Complete() {}
 func (l *loop) EventLoop(callers EventLoop) EventLoop { return callers }
 
 func (l *loop) Drive() {}
-
-func (l *loop) TakesHelp() bool { return true }
 
 func (l *loop) Stop() {
 	l.stopped.Store(true)

@@ -16,8 +16,6 @@ type Stepped struct {
 	// InFlight, if set, gets the I/O that each Loop leaves in flight instead of Step. It may call them at any time and in any order.
 	// The call does nothing if a caller has had to wait for the function.
 	InFlight func(complete func())
-	// TakesHelp answers Loop.TakesHelp; nil means false.
-	TakesHelp func() bool
 
 	posted atomic.Bool // Executor has a Step that has not ended
 	woken  atomic.Bool // work has come since the last Step began
@@ -144,7 +142,5 @@ func (l *steppedLoop) Drive() {
 	for l.turn() || l.runOldest() || (l.event != nil && l.event.work.runOldest()) {
 	}
 }
-
-func (l *steppedLoop) TakesHelp() bool { return l.s.TakesHelp != nil && l.s.TakesHelp() }
 
 func (l *steppedLoop) Stop() { l.running.Store(false) }

@@ -72,7 +72,7 @@ func (c *Committer) Request(l *State) {
 	}
 }
 
-// Enqueue adds l to the next round. If it returns true, the caller must call Ask, AskFrom or Help.
+// Enqueue adds l to the next round. If it returns true, the caller must call Ask or AskFrom.
 func (c *Committer) Enqueue(l *State) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

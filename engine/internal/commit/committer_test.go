@@ -192,26 +192,6 @@ func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
 	}
 }
 
-func TestHelp(t *testing.T) {
-	b := newBench(t, 1, 1<<20)
-	b.TakesHelp = func() bool { return true }
-	l := b.logs[0]
-	b.append(80, l)
-	resume := b.Exclude()
-	if b.Help(); l.End() == l.appends {
-		t.Error("a round ran while rounds were excluded")
-	}
-	resume()
-	if b.Help(); l.End() != l.appends {
-		t.Error("the caller did not run the round")
-	}
-	b.dir.Watch(disk.WatchConfig{Timeout: time.Hour, Writers: 1})
-	b.append(80, l)
-	if b.Help(); l.End() == l.appends {
-		t.Error("the caller has waited for an isolated directory")
-	}
-}
-
 // On a fast device, only rounds that are shared by several threads overlap, and only two of them.
 func TestSharedRoundsOverlap(t *testing.T) {
 	for threads, want := range map[int]int{1: 0, 3: 2} {

@@ -147,20 +147,6 @@ func (c *Committer) ownTurn() (more bool) {
 	return c.Turn()
 }
 
-// Help does a round in place of an idle committer, and otherwise asks for one. No caller waits for an isolated directory's syncs.
-func (c *Committer) Help() {
-	c.mu.Lock()
-	stopped := c.stopped
-	c.notBefore = time.Time{}
-	c.mu.Unlock()
-	if stopped || c.dir.Isolated() || !c.loop.TakesHelp() || !c.begin(nil) {
-		c.Ask()
-		return
-	}
-	c.finishDue()
-	c.passOn()
-}
-
 func (c *Committer) hasWorkLocked() bool {
 	return (len(c.queue) > 0 && !c.isDelayedLocked()) || len(c.invalidations) > 0 || c.journal.broken.Load()
 }

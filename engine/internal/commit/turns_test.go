@@ -177,7 +177,7 @@ func TestOnlyDelayableRoundsOnAFastDeviceWait(t *testing.T) {
 		"a slow device":     {time.Millisecond, func(*bench, *testLoop) {}, false},
 		"urgent, other log": {0, func(b *bench, _ *testLoop) { b.append(80, b.logs[1]) }, false},
 		"urgent, same log":  {0, func(b *bench, _ *testLoop) { b.append(80, b.logs[0]) }, false},
-		"a follower":        {0, func(b *bench, _ *testLoop) { b.Help() }, false},
+		"a follower":        {0, func(b *bench, l *testLoop) { b.AskFrom(l, false) }, false},
 		"a shutdown":        {0, func(b *bench, _ *testLoop) { b.must(b.Close()) }, false},
 		"an early timer":    {0, func(_ *bench, l *testLoop) { l.timer() }, true},
 		"the timer": {0, func(b *bench, l *testLoop) {

@@ -27,7 +27,7 @@ type AppendOptions struct {
 	// more than this many bytes or need recompression. It is for callers that must return quickly.
 	MaxDecompressed int64
 	// NoWait rejects an append with ErrWouldBlock unless it only needs a write to the page cache; see
-	// whyBlocked. It is for event loops.
+	// writeAtOnce. It is for event loops.
 	NoWait bool
 	// MayHang lets an append with NoWait write to an isolated directory, because nothing else waits for the caller.
 	MayHang bool
@@ -104,9 +104,9 @@ func (a *leaderAppend) run(b []byte) (AppendInfo, error) {
 	d, open := l.dir(), l.isLoaded() && l.dirState() != DirPending
 	switch {
 	case a.NoWait && !open:
-		return AppendInfo{}, a.wouldBlock(blockedByFile)
+		return AppendInfo{}, l.wouldBlock(blockedByFile)
 	case a.NoWait && a.Origin == OriginClient && !a.writesBriefly(): // even a brief holder of appendMu may hang there
-		return AppendInfo{}, a.wouldBlock(blockedByIsolation)
+		return AppendInfo{}, l.wouldBlock(blockedByIsolation)
 	}
 	d.Appends.Begin()
 	defer d.Appends.End()
@@ -123,7 +123,7 @@ func (a *leaderAppend) run(b []byte) (AppendInfo, error) {
 	reason, err := a.tryAppend()
 	switch {
 	case reason != notBlocked && a.NoWait:
-		err = a.wouldBlock(reason)
+		err = l.wouldBlock(reason)
 	case reason != notBlocked:
 		err = l.dir().InTurn(a.appendBlocking)
 	}
@@ -169,16 +169,14 @@ func (a *leaderAppend) tryAppend() (blockReason, error) {
 	if err := a.assignOffsets(); err != nil || a.info.Duplicate {
 		return notBlocked, err
 	}
-	s := l.activeLocked()
-	f := s.AcquireIfOpen() // so that the pool does not close the files after the check
-	if f == nil {
-		return blockedByFile, nil
+	if !a.writesBriefly() {
+		return blockedByIsolation, nil
 	}
-	defer s.Release()
-	if reason := a.whyBlocked(f); reason != notBlocked {
-		return reason, nil
+	reason, err := l.writeAtOnce(a.batches, a.cfg, leading)
+	if reason == notBlocked && err == nil {
+		a.wrote()
 	}
-	return notBlocked, a.write()
+	return reason, err
 }
 
 // appendBlocking appends as a holder of appendMu that may wait for the disk.
@@ -189,10 +187,11 @@ func (a *leaderAppend) appendBlocking() error {
 	if err := a.assignOffsets(); err != nil || a.info.Duplicate {
 		return err
 	}
-	if !l.dir().HasRoom(len(a.batches), l.classOf(a.batches, leading)) {
-		return l.dir().RejectAppend(l.tp, nil)
+	if err := l.writeIfRoom(a.batches, a.cfg, leading); err != nil {
+		return err
 	}
-	return a.write()
+	a.wrote()
+	return nil
 }
 
 // assignOffsets checks the append against the state of the log. It then gives the batches their offsets and leader epoch, or
@@ -230,14 +229,8 @@ func (a *leaderAppend) assignOffsets() error {
 	return nil
 }
 
-// write writes the batches, whose offsets are assigned. appendMu is held.
-func (a *leaderAppend) write() error {
-	if err := a.log.write(a.batches, a.cfg); err != nil {
-		return err
-	}
-	a.relaxedEnd = a.log.afterWrite(a.cfg, a.info.LastOffset+1, a.Group)
-	return nil
-}
+// wrote applies the flush policy to the written batches. appendMu is held.
+func (a *leaderAppend) wrote() { a.relaxedEnd = a.log.afterWrite(a.cfg, a.info.LastOffset+1, a.Group) }
 
 // checkProducers checks the producer epochs, sequences and transaction state of the batches. If a
 // client batch is a duplicate, it returns the original's offsets.

@@ -4,7 +4,6 @@ import (
 	"iter"
 
 	"kserver/engine/internal/disk"
-	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
 
@@ -15,7 +14,7 @@ const (
 	notBlocked         blockReason = iota
 	blockedByIsolation             // the directory is isolated, so any write may hang
 	blockedByLock                  // a holder of appendMu may be waiting for the disk, or the directory has no free turn
-	blockedByIndex                 // several batches, or an abort marker, which goes to the transaction index
+	blockedByIndex                 // an abort marker goes to the transaction index
 	blockedByRoll                  // a new segment is due
 	blockedBySync                  // earlier segments must be durable first; see outgrownBy
 	blockedByFile                  // a file must be created or opened, or its last page read
@@ -29,27 +28,37 @@ var blockReasonNames = [blockReasons]string{
 	blockedBySync: "sync", blockedByFile: "file", blockedBySpace: "space",
 }
 
-// whyBlocked returns notBlocked if the append only writes to open files whose last pages are cached. f is the file of the
-// active segment. appendMu is held.
-func (a *leaderAppend) whyBlocked(f vfs.File) blockReason {
-	l := a.log
-	b, sum := a.batches, a.batches.summary()
-	firstBytes, _ := recordbatch.PeekSize(b) // b is checked
-	switch {
-	case !a.writesBriefly():
-		return blockedByIsolation
-	case firstBytes < len(b) || isAbortMarker(recordbatch.Batch(b)):
-		return blockedByIndex
-	case l.mustRoll(a.cfg, sum, int64(len(b))):
-		return blockedByRoll
-	case len(l.outgrownBy(sum.last)) > 0:
-		return blockedBySync
-	case !l.activeLocked().AppendsAtOnce(f, l.env.NowMs()) || !l.env.FS.HasSpares():
-		return blockedByFile
-	case !l.dir().KnownToFit(len(b), l.classOf(b, leading)):
-		return blockedBySpace
+// writeAtOnce writes b if that only needs cached pages of open files, and otherwise returns why it would block. appendMu is held.
+func (l *Log) writeAtOnce(b checkedBatches, cfg *LogConfig, role fenceRole) (blockReason, error) {
+	s := l.activeLocked()
+	f := s.AcquireIfOpen() // so that the pool does not close the files after the check
+	if f == nil {
+		return blockedByFile, nil
 	}
-	return notBlocked
+	defer s.Release()
+	sum := b.summary()
+	indexEntries := min(sum.batches, 1+len(b)/max(cfg.IndexIntervalBytes, 1))
+	switch {
+	case sum.aborts:
+		return blockedByIndex, nil
+	case l.mustRoll(cfg, sum, int64(len(b))):
+		return blockedByRoll, nil
+	case len(l.outgrownBy(sum.last)) > 0:
+		return blockedBySync, nil
+	case !s.AppendsAtOnce(f, indexEntries, l.env.NowMs()) || !l.env.FS.HasSpares():
+		return blockedByFile, nil
+	case !l.dir().KnownToFit(len(b), l.classOf(b, role)):
+		return blockedBySpace, nil
+	}
+	return notBlocked, l.write(b, cfg)
+}
+
+// writeIfRoom writes b unless the disk is full. The caller holds appendMu, and may wait for the disk.
+func (l *Log) writeIfRoom(b checkedBatches, cfg *LogConfig, role fenceRole) error {
+	if !l.dir().HasRoom(len(b), l.classOf(b, role)) {
+		return l.dir().RejectAppend(l.tp, nil)
+	}
+	return l.write(b, cfg)
 }
 
 // writesBriefly reports whether an append may write as a brief holder of appendMu. Coordinators wait for such holders on the event
@@ -69,9 +78,9 @@ func isAbortMarker(b recordbatch.Batch) bool {
 // NoteUnloadedAppend counts an append that an event loop has not tried, because the log is not loaded.
 func (l *Log) NoteUnloadedAppend() { l.env.blockedAppends[blockedByFile].Add(1) }
 
-// wouldBlock counts an append with NoWait that is refused, and returns its error.
-func (a *leaderAppend) wouldBlock(reason blockReason) error {
-	a.log.env.blockedAppends[reason].Add(1)
+// wouldBlock counts an append that an event loop must leave to another thread, and returns its error.
+func (l *Log) wouldBlock(reason blockReason) error {
+	l.env.blockedAppends[reason].Add(1)
 	return ErrWouldBlock
 }
 

@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"fmt"
 
 	"kserver/engine/internal/ondisk"
@@ -43,11 +44,8 @@ func (w Writer) append(b []byte, g *CommitGroup) (AppendInfo, error) {
 		}, nil
 	}
 	appendPart := func(part checkedBatches) (AppendInfo, error) {
-		info, relaxedEnd, err := w.appendPart(part, l.cfg.Load(), g)
-		if err == nil && relaxedEnd >= 0 {
-			l.advanceDurable(relaxedEnd)
-		}
-		return info, err
+		l.appendMu.Lock()
+		return w.appendAndUnlock(part, g)
 	}
 	sum := batches.summary()
 	if ondisk.FitsSegment(l.logEnd.Load(), sum.last) {
@@ -64,28 +62,76 @@ func (w Writer) append(b []byte, g *CommitGroup) (AppendInfo, error) {
 	return info, err
 }
 
-func (w Writer) appendPart(b checkedBatches, cfg *LogConfig, g *CommitGroup) (info AppendInfo, relaxedEnd int64, err error) {
+// tryAppend implements TryAppendAsFollower.
+func (w Writer) tryAppend(b []byte, g *CommitGroup) (AppendInfo, error) {
 	l := w.log
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
+	switch {
+	case !l.isLoaded() || l.dirState() == DirPending:
+		return AppendInfo{}, l.wouldBlock(blockedByFile)
+	case l.Isolated():
+		return AppendInfo{}, l.wouldBlock(blockedByIsolation)
+	}
+	batches, err := checkBatches(b)
+	if err != nil || len(batches) == 0 {
+		return AppendInfo{}, cmp.Or(err, ErrWouldBlock)
+	}
+	appends := &l.dir().Appends
+	appends.Begin()
+	defer appends.End()
+	if !l.appendMu.TryLockBriefly() {
+		return AppendInfo{}, l.wouldBlock(blockedByLock)
+	}
+	return w.appendAndUnlock(batches, g)
+}
+
+// appendAndUnlock appends as either kind of holder of appendMu.
+func (w Writer) appendAndUnlock(b checkedBatches, g *CommitGroup) (AppendInfo, error) {
+	l, cfg := w.log, w.log.cfg.Load()
+	relaxedEnd := int64(-1)
+	info, err := w.check(b)
+	if err == nil {
+		err = w.write(b, cfg)
+	}
+	if err == nil {
+		relaxedEnd = l.afterWrite(cfg, info.LastOffset+1, g)
+	}
+	l.appendMu.Unlock()
+	if relaxedEnd >= 0 {
+		l.advanceDurable(relaxedEnd)
+	}
+	return info, err
+}
+
+func (w Writer) write(b checkedBatches, cfg *LogConfig) error {
+	l := w.log
+	if !l.appendMu.brief() {
+		return l.writeIfRoom(b, cfg, w.role)
+	}
+	reason, err := l.writeAtOnce(b, cfg, w.role)
+	if reason != notBlocked {
+		return l.wouldBlock(reason)
+	}
+	return err
+}
+
+// check returns the offsets of b if it may continue the log. appendMu is held.
+func (w Writer) check(b checkedBatches) (info AppendInfo, _ error) {
+	l := w.log
 	if err := l.usableLocked(); err != nil {
-		return info, -1, err
+		return info, err
 	}
 	if err := w.checkFence(); err != nil {
-		return info, -1, err
-	}
-	if !l.dir().HasRoom(len(b), l.classOf(b, w.role)) {
-		return info, -1, l.dir().RejectAppend(l.tp, nil)
+		return info, err
 	}
 	next := l.logEnd.Load()
 	info = AppendInfo{FirstOffset: -1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: w.epoch}
 	for _, batch := range b.all() {
 		if batch.BaseOffset() < next {
-			return info, -1, fmt.Errorf("%w: %s: batch starts at offset %d, but the log end offset is %d",
+			return info, fmt.Errorf("%w: %s: batch starts at offset %d, but the log end offset is %d",
 				ErrUnexpectedOffset, l.tp, batch.BaseOffset(), next)
 		}
 		if batch.PartitionLeaderEpoch() > w.epoch {
-			return info, -1, fmt.Errorf("%w: %s: batch has leader epoch %d, which is newer than the leader's epoch %d",
+			return info, fmt.Errorf("%w: %s: batch has leader epoch %d, which is newer than the leader's epoch %d",
 				ErrFencedEpoch, l.tp, batch.PartitionLeaderEpoch(), w.epoch)
 		}
 		if info.FirstOffset < 0 {
@@ -94,8 +140,5 @@ func (w Writer) appendPart(b checkedBatches, cfg *LogConfig, g *CommitGroup) (in
 		next = batch.NextOffset()
 	}
 	info.LastOffset = next - 1
-	if err := l.write(b, cfg); err != nil {
-		return info, -1, err
-	}
-	return info, l.afterWrite(cfg, next, g), nil
+	return info, nil
 }

@@ -65,15 +65,19 @@ func (c checkedBatches) all() iter.Seq2[int64, recordbatch.Batch] {
 	}
 }
 
-// batchSummary holds the offsets and the timestamp that decide whether an append rolls the segment.
+// batchSummary holds what decides whether an append needs more than a write to the active segment.
 type batchSummary struct {
 	first, last  int64
 	maxTimestamp int64
+	batches      int
+	aborts       bool // one of them may abort a transaction
 }
 
 func (c checkedBatches) summary() batchSummary {
 	sum := batchSummary{first: recordbatch.Batch(c).BaseOffset(), maxTimestamp: -1}
 	for _, batch := range c.all() {
+		sum.batches++
+		sum.aborts = sum.aborts || isAbortMarker(batch) || batch.IsProducerReset()
 		sum.last = batch.LastOffset()
 		sum.maxTimestamp = max(sum.maxTimestamp, batch.MaxTimestamp())
 	}

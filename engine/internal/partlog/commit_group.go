@@ -25,6 +25,11 @@ func (g *CommitGroup) AppendAsFollower(l *Log, b []byte, leaderEpoch int32) (App
 	return l.AsFollower(leaderEpoch).append(b, g)
 }
 
+// TryAppendAsFollower is AppendAsFollower for an event loop. It returns ErrWouldBlock unless a write to the page cache is enough.
+func (g *CommitGroup) TryAppendAsFollower(l *Log, b []byte, leaderEpoch int32) (AppendInfo, error) {
+	return l.AsFollower(leaderEpoch).tryAppend(b, g)
+}
+
 // request asks for a round that covers everything written to l so far: with the next Commit, or at
 // once if g is nil.
 func (g *CommitGroup) request(l *Log) {
@@ -50,10 +55,6 @@ func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Ask) }
 func (g *CommitGroup) CommitOn(loop background.EventLoop, delayable bool) {
 	g.commit(func(c *commit.Committer) { c.AskFrom(loop, delayable) })
 }
-
-// CommitHere is like Commit, but the caller runs the round of an idle committer, which saves two hand-offs. It must hold no lock, and
-// may wait for the disk. The records need not be durable afterwards.
-func (g *CommitGroup) CommitHere() { g.commit((*commit.Committer).Help) }
 
 func (g *CommitGroup) commit(start func(*commit.Committer)) {
 	for _, l := range g.logs {

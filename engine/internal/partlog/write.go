@@ -12,7 +12,7 @@ import (
 
 // write appends b, whose offsets are final, to the active segment, rolling first if needed. It updates
 // indexes, producer state, epochs and offsets only after the bytes are in the file. appendMu is held; for a
-// brief holder, whyBlocked has found that no roll or sync is due.
+// brief holder, writeAtOnce has found that no roll or sync is due.
 func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	sum := b.summary()
 	if !ondisk.FitsSegment(sum.first, sum.last) {

@@ -22,10 +22,12 @@ func (s *Segment) Materialize() error {
 	return s.pool.fs.SyncDir(s.dir)
 }
 
-// AppendsAtOnce reports whether the append of one batch only writes to cached pages of open files. The segment is pinned.
-func (s *Segment) AppendsAtOnce(f vfs.File, nowMs int64) bool {
+// AppendsAtOnce reports whether an append only writes to cached pages of open files, if each index gets at most so many entries.
+// The segment is pinned.
+func (s *Segment) AppendsAtOnce(f vfs.File, entries int, nowMs int64) bool {
 	size := s.Size()
-	return s.offsets.AppendsAtOnce() && s.times.AppendsAtOnce() && (s.fresh.covers(size, nowMs) || ondisk.AppendsAtOnce(f, size))
+	indexesDo := s.offsets.AppendsAtOnce(entries) && s.times.AppendsAtOnce(entries)
+	return indexesDo && (s.fresh.covers(size, nowMs) || ondisk.AppendsAtOnce(f, size))
 }
 
 // IndexFull reports whether an index has reached maxBytes. The time index needs room for its final entry.
