@@ -162,13 +162,14 @@ func (c *Config) checkClusterID(id string) error {
 	return nil
 }
 
-// Replicas is what a broker's heartbeats need from replica.Manager.
+// Replicas is what a broker's heartbeats and its health need from replica.Manager.
 type Replicas interface {
 	membership.Leaders
 	DrainAll(timeout time.Duration, done func())
 	DamageReports() []metadata.DamageReport
 	OutOfSpace() []metadata.LogEnd
 	LogEnds(questions []metadata.LogEnd) []metadata.LogEnd
+	Unavailable(topic string, index int32) bool
 	Timings() *metadata.Timings
 	Slow() metadata.SlowSet
 	SetSlow(metadata.SlowSet)

@@ -282,3 +282,9 @@ func (m *Manager) Offline(topic string, index int32) bool {
 	p, err := m.Partition(topic, index)
 	return err == nil && p.log.Err() != nil
 }
+
+// Unavailable is like Offline, but also holds for a leader that is known to wait for the bucket.
+func (m *Manager) Unavailable(topic string, index int32) bool {
+	p, err := m.Partition(topic, index)
+	return err == nil && (p.log.Err() != nil || (p.activated.Load() && p.Restoring()))
+}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -151,6 +153,20 @@ func expectReducedStatus(t *testing.T, address string, active, down int32) {
 }
 
 // A single node may be stopped, with a warning. While no broker responds, --wait keeps trying until its timeout.
+// No other broker can lead, so the metadata does not show that a partition is offline.
+func TestSingleNodeWithAMissingPartition(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	u, stop := serveWith(t, "log.dirs", dir)
+	u.run(exitOK, "produce", "t", "--value", "v")
+	stop()
+	if err := os.RemoveAll(filepath.Join(dir, "t-0")); err != nil {
+		t.Fatal(err)
+	}
+	u, _ = serveWith(t, "log.dirs", dir)
+	u.contains(client.ExitFailed, "cluster health", "1 partition is offline")
+}
+
 func TestClusterHealthOfASingleNode(t *testing.T) {
 	t.Parallel()
 	u, stop := serveWith(t, "log.dirs", t.TempDir())

@@ -87,6 +87,9 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 		}
 		if b.ID == c.localBroker() && len(image.Brokers()) == 1 && c.cfg.LocalDirs != nil {
 			observeOwnDirs(cluster, n, image, c.cfg.LocalDirs())
+			if n.AsBroker == operations.RoleUp && c.cfg.LocalUnavailable != nil {
+				markOffline(cluster, func(p health.Partition) bool { return c.cfg.LocalUnavailable(p.Topic, p.Index) })
+			}
 		}
 	}
 	return cluster
@@ -109,13 +112,19 @@ func observeOwnDirs(cluster *health.Cluster, n *operations.Node, image *metadata
 	if n.OfflineLogDirs = max(failed, len(offline)); n.OfflineLogDirs == 0 {
 		return
 	}
+	markOffline(cluster, func(p health.Partition) bool {
+		t, _ := image.Topic(p.Topic)
+		isOffline := func(id metadata.UUID) bool { return slices.Contains(offline, id) }
+		return failed == len(dirs) || slices.ContainsFunc(t.Partitions[p.Index].Directories, isOffline)
+	})
+}
+
+// markOffline takes the leader from partitions that have one only in the metadata.
+func markOffline(cluster *health.Cluster, offline func(health.Partition) bool) {
 	all := cluster.Partitions
 	cluster.Partitions = func(yield func(health.Partition) bool) {
 		for p := range all {
-			t, _ := image.Topic(p.Topic)
-			if failed == len(dirs) || slices.ContainsFunc(t.Partitions[p.Index].Directories, func(id metadata.UUID) bool {
-				return slices.Contains(offline, id)
-			}) {
+			if offline(p) {
 				p.Leader = metadata.NoLeader
 			}
 			if !yield(p) {
