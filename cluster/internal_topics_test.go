@@ -87,8 +87,10 @@ func TestDefaultReplication(t *testing.T) {
 	stopSecond()
 	stopThird()
 	waitFor(t, "one replica in sync", func() bool { p := first.topic(t, "late").Partitions[0]; return p.Leader == 1 && len(p.ISR) == 1 })
-	alone := client(t, first, kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
-	if err := alone.ProduceSync(testContext(t), &kgo.Record{Topic: "late"}).FirstErr(); !errors.Is(err, kerr.NotEnoughReplicas) {
-		t.Errorf("a write to a single copy: %v", err)
+	for _, acks := range []kgo.Acks{kgo.AllISRAcks(), kgo.LeaderAck()} { // after a crash, the followers would go on without either
+		alone := client(t, first, kgo.RecordRetries(0), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(acks))
+		if err := alone.ProduceSync(testContext(t), &kgo.Record{Topic: "late"}).FirstErr(); !errors.Is(err, kerr.NotEnoughReplicas) {
+			t.Errorf("a write to a single copy with the acks %v: %v", acks, err)
+		}
 	}
 }

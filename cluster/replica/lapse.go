@@ -62,11 +62,18 @@ func (p *Partition) deposed() bool {
 
 // CheckAcknowledges returns an error if this leader has no lease and a successor is gone. A write would
 // time out, and each retry would append its records again.
+//
+// It also does below a default min.insync.replicas of 2. Consumers would not get the records, and if this leader crashed, the
+// controller would elect a replica without them. Only an operator who sets the key gets that, as in Kafka.
 func (p *Partition) CheckAcknowledges() error {
+	l := p.leadership.Load()
+	belowDefault := l.DefaultMinISR && l.IsLeader && l.ISR < protocol.DefaultMinISR(l.Replicas) && !l.enoughReplicas()
 	switch absent := p.m.lease.Absence(); {
+	case belowDefault && !p.mayBeReplaced(l):
+		return p.notEnoughReplicas(l)
 	case absent == nil || !p.hasSuccessorIn(absent.Gone):
 		return nil
-	case p.mayBeReplaced(p.leadership.Load()):
+	case p.mayBeReplaced(l):
 		return ErrMayBeReplaced
 	}
 	return errSuccessorDown

@@ -134,7 +134,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	index := p.TopicPartition().Partition
 	l := Leadership{
 		Leader: to.Leader, LeaderEpoch: to.LeaderEpoch, IsLeader: to.Leader == m.cfg.NodeID,
-		Replicas: len(to.Replicas), ISR: len(to.ISR), MinISR: to.MinISR(s.MinISR),
+		Replicas: len(to.Replicas), ISR: len(to.ISR), MinISR: to.MinISR(s.MinISR), DefaultMinISR: s.MinISR == 0,
 		LeaderThrottled: s.ThrottledLeaders.Has(index, m.cfg.NodeID), FollowerThrottled: s.ThrottledFollowers.Has(index, m.cfg.NodeID),
 		Arriving: m.arriving(p, to), Mirror: s.mirrored(index),
 	}

@@ -53,6 +53,8 @@ type Leadership struct {
 	ISR         int  // number of in-sync replicas
 	// MinISR is the topic's min.insync.replicas.
 	MinISR int
+	// DefaultMinISR says that nobody has set it. It then also holds for acks=1; see CheckAcknowledges.
+	DefaultMinISR bool
 	// LeaderThrottled and FollowerThrottled say whether this replica's replication is throttled as a
 	// leader and as a follower.
 	LeaderThrottled, FollowerThrottled bool
@@ -216,7 +218,7 @@ func (p *Partition) follow(to *metadata.Partition, l *Leadership) {
 func (p *Partition) configure(to *Leadership) {
 	p.mu.Lock()
 	l := *p.leadership.Load()
-	l.MinISR = to.MinISR
+	l.MinISR, l.DefaultMinISR = to.MinISR, to.DefaultMinISR
 	l.LeaderThrottled, l.FollowerThrottled = to.LeaderThrottled, to.FollowerThrottled
 	l.Mirror = to.Mirror
 	p.leadership.Store(&l)

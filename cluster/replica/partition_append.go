@@ -23,8 +23,7 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		return engine.AppendInfo{}, perr
 	}
 	if allAcks && !l.enoughReplicas() {
-		return engine.AppendInfo{}, protocol.Errorf(protocol.NotEnoughReplicas,
-			"%s has %d in-sync replicas, min.insync.replicas is %d", p.TopicPartition(), l.ISR, l.MinISR)
+		return engine.AppendInfo{}, p.notEnoughReplicas(l)
 	}
 	if o.Origin == engine.OriginClient && p.mayBeReplaced(l) {
 		return engine.AppendInfo{}, ErrMayBeReplaced
@@ -45,6 +44,11 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		}
 	}
 	return info, err
+}
+
+func (p *Partition) notEnoughReplicas(l *Leadership) error {
+	return protocol.Errorf(protocol.NotEnoughReplicas,
+		"%s has %d in-sync replicas, min.insync.replicas is %d", p.TopicPartition(), l.ISR, l.MinISR)
 }
 
 // appendedAlone records an append whose producer does not wait for the followers.
