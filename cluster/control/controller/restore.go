@@ -210,6 +210,9 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 	if records = slices.Concat(records, metadata.RestoredRecords(id, old.Ends), metadata.RewindRecords(id, old)); slices.Max(old.Ends) > 0 {
 		records = append(records, metadata.RetentionHeldRecord(t, c.cfg.Clock.Now().Add(operations.RetentionHold)))
 	}
+	if !rehearsal { // the other brokers may still be starting
+		records = append(records, c.noteGrowingTo(image, t, int(old.ReplicationFactor))...)
+	}
 	return appendTopic(records, t), changes, nil
 }
 

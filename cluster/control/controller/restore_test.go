@@ -55,6 +55,9 @@ func TestRestoreAdaptsTheTopic(t *testing.T) {
 		t.Fatalf("changes %q, error %v", changes, err)
 	}
 	got, _ := s.draft.TopicByID(metadata.UUID{7})
+	if goal := s.draft.TopicNotes(got).Values[noteGrows]; goal != "3" {
+		t.Errorf("when brokers join, the topic grows to %q replicas", goal)
+	}
 	if p := got.Partitions[1]; !maps.Equal(got.Configs, valid) || p.LeaderEpoch != 1005 || fmt.Sprint(s.draft.RestoredEnds(got.ID)) != "[9 0]" {
 		t.Errorf("settings %v, partition %+v, ends %v", got.Configs, p, s.draft.RestoredEnds(got.ID))
 	}

@@ -33,8 +33,15 @@ func withoutLastNotes(records []metadata.Record) []metadata.Record {
 
 // noteGrowing returns the note for a new topic that has got fewer replicas than the default, if it asked for the default.
 func (c *Controller) noteGrowing(image *metadata.MetadataImage, asked *CreatableTopic, t *metadata.Topic) []metadata.Record {
-	factor := int(c.cfg.ReplicationFactor)
-	if asked.ReplicationFactor != -1 || len(asked.Assignments) > 0 || len(t.Partitions[0].Replicas) >= factor {
+	if asked.ReplicationFactor != -1 || len(asked.Assignments) > 0 {
+		return nil
+	}
+	return c.noteGrowingTo(image, t, int(c.cfg.ReplicationFactor))
+}
+
+// noteGrowingTo returns the note for a new topic, if it has fewer replicas than factor.
+func (c *Controller) noteGrowingTo(image *metadata.MetadataImage, t *metadata.Topic, factor int) []metadata.Record {
+	if len(t.Partitions[0].Replicas) >= factor {
 		return nil
 	}
 	c.grown = false
