@@ -16,9 +16,9 @@ type syncState struct {
 	topics    survey
 	surveyed  bool
 	topicsErr error
-	// pending waits for the mirrors, and stored is the last snapshot that was copied.
-	pending, stored *snapshot
-	groupsErr       error
+	// pending waits for the mirrors, newest is the last snapshot that was read, and stored the last that was copied.
+	pending, newest, stored *snapshot
+	groupsErr               error
 	// held names the partition that keeps groups from newer offsets, if that is a problem.
 	held []operations.Reason
 	// heard is when the last snapshot was read, or zero after an interruption. uncounted is how long the source has been
@@ -79,10 +79,11 @@ func (l *link) readSource(t *serial.Task) {
 	if s.topicsErr = err; err == nil {
 		s.topics, s.surveyed = found, true
 	}
+	// A snapshot may wait for hours, and the groups and topics that appear meanwhile need offsets too.
+	s.newest, s.groupsErr = l.readGroups(t, l.mirrorsIn(operations.Mirroring), false)
+	s.pending = cmp.Or(s.pending, s.newest)
 	if s.pending == nil {
-		if s.pending, s.groupsErr = l.readGroups(t, l.mirrorsIn(operations.Mirroring), false); s.pending == nil {
-			s.interrupt()
-		}
+		s.interrupt()
 	}
 }
 
@@ -101,7 +102,7 @@ func (l *link) storePending(t *serial.Task, s *snapshot) {
 			return
 		}
 	}
-	l.sync.groupsErr = l.sendOffsets(t, v, s.rewind(v), false)
+	l.sync.groupsErr = cmp.Or(l.sendOffsets(t, v, cmp.Or(l.sync.newest, s).rewind(v), false), l.sync.groupsErr)
 	if h.retake {
 		l.sync.pending = nil
 	}

@@ -232,6 +232,8 @@ func TestOffsetsNeverPassMissingRecords(t *testing.T) {
 				s.commit("late", 2)
 				s.keeps("a", 1, 2*time.Minute)
 				s.expectCopy("late", 0, promptly) // without an offset, it would begin at the end
+				s.commit("later", 2)
+				s.expectCopy("later", 0, 2*promptly)
 				s.expectNamed(fmt.Sprintf(`%q,"reason":"the offsets of all groups wait for partition 0`, topic))
 				s.heal() // a link changes only while it reaches its source
 				s.exclude(topic)
