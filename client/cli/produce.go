@@ -26,8 +26,8 @@ const (
 	cautiousBatchBytes = 16 << 10
 	// textPerByte allows for base64, and for escapes such as \u0000.
 	textPerByte = 8
-	// maxBufferedBytes bounds the records read and not yet acknowledged.
-	maxBufferedBytes = 128 << 20
+	// maxBufferedBytes and maxBufferedRecords bound the records read and not yet acknowledged.
+	maxBufferedBytes, maxBufferedRecords = 128 << 20, 50_000
 	// unknownTopicRetries is the number of retries for a topic that the broker is still creating.
 	unknownTopicRetries = 8
 	anyPartition        = -1
@@ -193,7 +193,7 @@ func (o produceOptions) inputFormat() (recordtext.Input, error) {
 // producerOptions returns the client options that the flags select.
 func (o produceOptions) producerOptions() ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
-		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(unknownTopicRetries),
+		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(unknownTopicRetries), kgo.MaxBufferedRecords(maxBufferedRecords),
 		kgo.ProducerBatchMaxBytes(int32(cmp.Or(o.maxMessageBytes, maxMessageBytesLimit))), kgo.MaxBufferedBytes(maxBufferedBytes),
 	}
 	codecs := map[string]kgo.CompressionCodec{
@@ -408,6 +408,9 @@ func readAll(ctx context.Context, s *session, files []string, in recordtext.Inpu
 		files = []string{"-"}
 	}
 	for _, name := range files {
+		if ctx.Err() != nil {
+			break
+		}
 		src, in := s.cmd.InOrStdin(), in
 		in.Name = "standard input"
 		if name != "-" {
@@ -431,37 +434,25 @@ func readAll(ctx context.Context, s *session, files []string, in recordtext.Inpu
 // reading goroutine stays blocked until the process exits, because a read from a terminal cannot be
 // cancelled.
 func readEach(ctx context.Context, r *recordtext.Reader, send func(*kgo.Record)) error {
-	type next struct {
-		r   *kgo.Record
-		err error
-	}
-	records := make(chan next)
+	ended := make(chan error, 1)
 	go func() {
-		for {
+		for ctx.Err() == nil {
 			rec, err := r.Next()
-			select {
-			case records <- next{rec, err}:
-				if err != nil {
-					return
-				}
-			case <-ctx.Done():
+			if err != nil {
+				ended <- err
 				return
 			}
+			send(rec)
 		}
 	}()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil // the caller reports the failure or signal that ended ctx
-		case n := <-records:
-			if errors.Is(n.err, io.EOF) {
-				return nil
-			}
-			if n.err != nil {
-				return client.Failf(client.ExitFailed, "%w", n.err)
-			}
-			send(n.r)
+	select {
+	case <-ctx.Done():
+		return nil // the caller reports the failure or signal that ended ctx
+	case err := <-ended:
+		if errors.Is(err, io.EOF) {
+			return nil
 		}
+		return client.Failf(client.ExitFailed, "%w", err)
 	}
 }
 

@@ -36,23 +36,34 @@ type sender struct {
 	failed     context.CancelFunc
 	alarm      *time.Timer
 	timeout    time.Duration
+	began      time.Time
 
 	mu      sync.Mutex
 	out     *bufio.Writer
 	read    int // the number of the last record, counted from 1
 	sent    int // how many were acknowledged
 	refused int
-	missing map[int]bool // the numbers of the records that were not acknowledged
-	err     error        // the first failure
+	// acked says for each of the last records whether it was acknowledged. All earlier ones were.
+	acked []bool
+	// progress is the time since began of the last acknowledgement, or of the first record that waits for one.
+	progress time.Duration
+	err      error // the first failure
 }
 
 // newSender makes a sender; failed is called at the first failure.
 func newSender(s *session, large *kgo.Client, batchBytes int, failed context.CancelFunc) *sender {
 	sent := &sender{cl: s.cluster.cl, out: bufio.NewWriter(s.out.stdout), output: s.out.format, failed: failed, timeout: s.conn.Timeout}
-	sent.large, sent.batchBytes, sent.missing = large, batchBytes, make(map[int]bool)
+	sent.large, sent.batchBytes, sent.began = large, batchBytes, time.Now()
+	sent.mu.Lock()
+	defer sent.mu.Unlock()
 	sent.alarm = time.AfterFunc(sent.timeout, func() {
+		sent.mu.Lock()
+		pending, left := len(sent.acked) > 0, sent.progress+sent.timeout-time.Since(sent.began)
+		sent.mu.Unlock()
 		switch {
-		case sent.cl.BufferedProduceRecords()+large.BufferedProduceRecords() == 0:
+		case !pending:
+		case left > 0:
+			sent.alarm.Reset(left)
 		case s.cluster.watch.ThrottledSince(time.Now().Add(-sent.timeout)):
 			sent.alarm.Reset(sent.timeout)
 		default:
@@ -64,23 +75,35 @@ func newSender(s *session, large *kgo.Client, batchBytes int, failed context.Can
 
 // send passes a record to the client. It blocks while too many records are in flight.
 func (s *sender) send(ctx context.Context, r *kgo.Record) {
-	s.alarm.Reset(s.timeout)
 	cl := s.cl
 	if recordBytes(r)+batchOverhead+headerOverhead*len(r.Headers) > s.batchBytes {
 		_ = cl.Flush(ctx) // it fails only when ctx has ended
 		cl = s.large
 		defer func() { _ = cl.Flush(ctx) }()
 	}
-	if ctx.Err() != nil {
-		return
+	if number, ok := s.count(ctx); ok {
+		cl.Produce(ctx, r, func(r *kgo.Record, err error) { s.acknowledged(number, r, err) })
 	}
-	s.mu.Lock()
-	s.read++
-	number := s.read
-	s.missing[number] = true
-	s.mu.Unlock()
-	cl.Produce(ctx, r, func(r *kgo.Record, err error) { s.acknowledged(number, r, err) })
 }
+
+// count numbers the next record, unless ctx has ended: the result may then have been reported.
+func (s *sender) count(ctx context.Context) (number int, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ctx.Err() != nil {
+		return 0, false
+	}
+	if len(s.acked) == 0 {
+		s.progress = time.Since(s.began)
+		s.alarm.Reset(s.timeout)
+	}
+	s.read++
+	s.acked = append(s.acked, false)
+	return s.read, true
+}
+
+// complete returns how many of the first records are all acknowledged. mu is held.
+func (s *sender) complete() int { return s.read - len(s.acked) }
 
 func recordBytes(r *kgo.Record) int {
 	n := len(r.Key) + len(r.Value)
@@ -102,10 +125,12 @@ func (s *sender) acknowledged(number int, r *kgo.Record, err error) {
 		}
 		return
 	}
-	s.alarm.Reset(s.timeout)
 	s.mu.Lock()
 	s.sent++
-	delete(s.missing, number)
+	s.progress, s.acked[number-1-s.complete()] = time.Since(s.began), true
+	for len(s.acked) > 0 && s.acked[0] {
+		s.acked = s.acked[1:]
+	}
 	err = s.report(r)
 	s.mu.Unlock()
 	if err != nil {
@@ -126,6 +151,8 @@ func (s *sender) fail(err error) {
 func (s *sender) report(r *kgo.Record) error {
 	var err error
 	switch s.output {
+	case "":
+		return nil
 	case outputText:
 		_, err = fmt.Fprintf(s.out, "%s\t%d\t%d\n", r.Topic, r.Partition, r.Offset)
 	case outputJSON:
@@ -175,10 +202,7 @@ func (s *sender) withProgress(err error) error {
 	if err == nil || s.read <= 1 && s.refused == s.read { // the error says all about a single record
 		return err
 	}
-	text, complete := count(s.sent, "record"), s.read
-	for number := range s.missing {
-		complete = min(complete, number-1)
-	}
+	text, complete := count(s.sent, "record"), s.complete()
 	if complete < s.sent {
 		text += fmt.Sprintf(", the first %d of the input and %d later ones", complete, s.sent-complete)
 	} else if complete > 0 {

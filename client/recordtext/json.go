@@ -188,6 +188,10 @@ func decodeBytes(text json.RawMessage, raw []byte) ([]byte, error) {
 		return raw, nil
 	case len(text) == 0 || string(text) == "null":
 		return nil, nil
+	case text[0] == '"' && !bytes.Contains(text, []byte(`\`)):
+		return text[1 : len(text)-1], nil
+	case text[0] != '"' && !bytes.ContainsAny(text, " \t\r\n"): // it is compact
+		return text, nil
 	case text[0] == '"':
 		var s string
 		if err := cmp.Or(json.Unmarshal(text, &s), format.CheckUnicode(text)); err != nil {

@@ -15,7 +15,8 @@ import (
 type jsonValues struct {
 	in  Input
 	src *bufio.Reader
-	err error // of src; a terminal reports its end only once
+	err error  // of src; a terminal reports its end only once
+	buf []byte // of the last text
 
 	lines   int  // the line breaks that were read
 	start   int  // the line on which the last value begins, counted from 1
@@ -33,7 +34,7 @@ func (s *jsonValues) place() string {
 	return fmt.Sprintf("line %d", s.start)
 }
 
-// next returns the text of the next value. It returns io.EOF after the last, and errTooLong for one above MaxBytes.
+// next returns the text of the next value, valid until the next call. It returns io.EOF after the last, and errTooLong for one above MaxBytes.
 func (s *jsonValues) next() ([]byte, error) {
 	for {
 		inArray, afterArray := s.inArray, s.afterArray
@@ -67,6 +68,8 @@ func (s *jsonValues) next() ([]byte, error) {
 // scan reads up to the end of a value, or to the bracket that opens an array of records. end is the byte that has
 // stopped it, and is not part of text.
 func (s *jsonValues) scan() (text []byte, end byte, _ error) {
+	text = s.buf[:0]
+	defer func() { s.buf = text }()
 	var depth int
 	var begun, inString, escaped bool
 	for len(text) <= s.in.MaxBytes+len("\r") {
@@ -89,7 +92,7 @@ func (s *jsonValues) scan() (text []byte, end byte, _ error) {
 		case inString:
 			inString, escaped = escaped || c != '"', !escaped && c == '\\'
 		case c == '[' && !begun && !s.inArray && s.in.SplitArrays && !s.beginsNull():
-			return nil, c, nil
+			return text[:0], c, nil
 		case (c == ',' || c == ']') && depth <= 0 && s.inArray:
 			return text, c, nil
 		case c == '[' || c == '{':
@@ -100,8 +103,22 @@ func (s *jsonValues) scan() (text []byte, end byte, _ error) {
 			inString = true
 		}
 		text, begun = append(text, c), begun || c > ' '
+		if inString && !escaped {
+			text = s.appendPlain(text)
+		}
 	}
 	return nil, 0, errTooLong
+}
+
+// appendPlain moves the buffered bytes of a string to text, up to the first that scan must look at.
+func (s *jsonValues) appendPlain(text []byte) []byte {
+	plain, _ := s.src.Peek(s.src.Buffered())
+	if i := bytes.IndexAny(plain, "\"\\\n"); i >= 0 {
+		plain = plain[:i]
+	}
+	text = append(text, plain...)
+	_, _ = s.src.Discard(len(plain)) // neither call reads
+	return text
 }
 
 // beginsNull reports whether the bracket that was just read is the start of Input.Null.
