@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"kserver/schema/format"
 )
 
 // maxJSONDepth limits the nesting of JSON text. One level of records takes three levels of JSON.
@@ -27,8 +29,7 @@ func parseJSON(text string) (value, error) {
 	if b := []byte(text); !json.Valid(b) {
 		return value{}, fmt.Errorf("the text is not JSON: %w", json.Unmarshal(b, new(json.RawMessage)))
 	}
-	s := scanner{rest: text}
-	return s.value(0)
+	return scan(&format.Scanner{Rest: text}, 0)
 }
 
 // reparse parses the raw text of a value again. Schemas keep only that text, which takes less memory.
@@ -36,75 +37,37 @@ func reparse(raw string) value {
 	if raw == "" {
 		return value{}
 	}
-	s := scanner{rest: raw}
-	v, _ := s.value(0) // it has succeeded before
+	v, _ := scan(&format.Scanner{Rest: raw}, 0) // it has succeeded before
 	return v
 }
 
-// scanner splits valid JSON.
-type scanner struct{ rest string }
-
-func (s *scanner) value(depth int) (value, error) {
+func scan(s *format.Scanner, depth int) (value, error) {
 	if depth > maxJSONDepth {
 		return value{}, fmt.Errorf("the JSON text is nested more than %d deep", maxJSONDepth)
 	}
-	first := s.peek()
-	if first != '[' && first != '{' {
-		return s.scalar(), nil
+	first := s.Peek()
+	start := s.Rest
+	if token := s.Next(); first != '[' && first != '{' {
+		return value{raw: token}, nil
 	}
-	start := s.rest
-	s.rest = s.rest[1:]
 	var items []value
-	for s.peek() != ']' && s.peek() != '}' {
+	for s.Peek() != ']' && s.Peek() != '}' {
 		var key string
 		if first == '{' {
-			key = s.scalar().text()
+			key = value{raw: s.Next()}.text()
 		}
-		item, err := s.value(depth + 1)
+		item, err := scan(s, depth+1)
 		if err != nil {
 			return value{}, err
 		}
 		item.key = key
 		items = append(items, item)
 	}
-	s.rest = s.rest[1:]
+	s.Next()
 	if first == '{' {
 		items = mergeDuplicates(items)
 	}
-	return value{raw: start[:len(start)-len(s.rest)], items: items}, nil
-}
-
-// peek skips white space and separators, and returns the first byte of the next token.
-func (s *scanner) peek() byte {
-	for s.rest[0] <= ' ' || s.rest[0] == ',' || s.rest[0] == ':' {
-		s.rest = s.rest[1:]
-	}
-	return s.rest[0]
-}
-
-func (s *scanner) scalar() value {
-	end := len(s.rest)
-	if s.rest[0] == '"' {
-		end = stringLength(s.rest)
-	} else if i := strings.IndexAny(s.rest, ",]} \t\r\n"); i >= 0 {
-		end = i
-	}
-	v := value{raw: s.rest[:end]}
-	s.rest = s.rest[end:]
-	return v
-}
-
-// stringLength returns the length of the JSON string at the start of text, with its quotes.
-func stringLength(text string) int {
-	for i := 1; i < len(text); i++ {
-		switch text[i] {
-		case '\\':
-			i++
-		case '"':
-			return i + 1
-		}
-	}
-	return len(text)
+	return value{raw: start[:len(start)-len(s.Rest)], items: items}, nil
 }
 
 func mergeDuplicates(members []value) []value {
@@ -129,7 +92,7 @@ func stripComments(text string) string {
 		rest, length := text[i:], 0
 		switch {
 		case rest[0] == '"':
-			i += stringLength(rest)
+			i += format.StringLength(rest)
 			continue
 		case strings.HasPrefix(rest, "//"):
 			if length = strings.IndexAny(rest, "\r\n"); length < 0 {

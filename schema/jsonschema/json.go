@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math/big"
 	"slices"
@@ -23,52 +22,63 @@ func decode(text string) (value any, compact []byte, err error) {
 	if !utf8.ValidString(text) {
 		return nil, nil, errors.New("invalid JSON: the text is not UTF-8")
 	}
-	d := decoder{in: json.NewDecoder(strings.NewReader(text)), out: make([]byte, 0, len(text))}
-	d.in.UseNumber()
-	if value, err = d.value(0); err == io.EOF {
-		err = io.ErrUnexpectedEOF
-	} else if err == nil {
-		if _, end := d.in.Token(); end != io.EOF {
-			err = errors.New("more text follows the value")
-		}
+	if b := []byte(text); !json.Valid(b) {
+		syntax, _ := errors.AsType[*json.SyntaxError](json.Unmarshal(b, new(json.RawMessage)))
+		return nil, nil, fmt.Errorf("invalid JSON near byte %d: %w", syntax.Offset, syntax)
 	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("invalid JSON near byte %d: %w", d.in.InputOffset(), err)
+	d := decoder{in: format.Scanner{Rest: text}, out: make([]byte, 0, len(text))}
+	if value, err = d.value(0); err != nil {
+		return nil, nil, fmt.Errorf("invalid JSON near byte %d: %w", len(text)-len(d.in.Rest), err)
 	}
 	return value, d.out, nil
 }
 
 type decoder struct {
-	in  *json.Decoder
+	in  format.Scanner
 	out []byte
 }
 
 func (d *decoder) value(depth int) (any, error) {
-	token, err := d.in.Token()
-	if err != nil {
-		return nil, err
+	token := d.in.Next()
+	if token[0] == '"' {
+		return d.text(token), nil
 	}
-	switch token := token.(type) {
-	case json.Delim:
+	d.out = append(d.out, token...)
+	switch token {
+	case "[", "{":
 		if depth == format.MaxDepth {
 			return nil, fmt.Errorf("it is nested more than %d levels deep", format.MaxDepth)
 		}
-		if token == '[' {
+		if token == "[" {
 			return d.array(depth + 1)
 		}
 		return d.object(depth + 1)
-	case json.Number:
-		if !isModest(token) {
-			return nil, fmt.Errorf("the length or the exponent of the number %.20s is above %d", token, maxDigits)
-		}
+	case "true", "false":
+		return token == "true", nil
+	case "null":
+		return nil, nil
 	}
-	d.out = appendSorted(d.out, token, json.Number.String)
-	return token, nil
+	if !isModest(json.Number(token)) {
+		return nil, fmt.Errorf("the length or the exponent of the number %.20s is above %d", token, maxDigits)
+	}
+	return json.Number(token), nil
+}
+
+// text returns the string that a token spells.
+func (d *decoder) text(token string) string {
+	if !strings.Contains(token, `\`) {
+		d.out = append(d.out, token...)
+		return token[1 : len(token)-1]
+	}
+	var s string
+	_ = json.Unmarshal([]byte(token), &s) // the text is valid
+	d.out = appendString(d.out, s)
+	return s
 }
 
 func (d *decoder) array(depth int) (any, error) {
 	array := []any{}
-	for d.out = append(d.out, '['); d.in.More(); {
+	for d.in.Peek() != ']' {
 		if len(array) > 0 {
 			d.out = append(d.out, ',')
 		}
@@ -78,30 +88,24 @@ func (d *decoder) array(depth int) (any, error) {
 		}
 		array = append(array, item)
 	}
-	d.out = append(d.out, ']')
-	_, err := d.in.Token()
-	return array, err
+	d.out = append(d.out, d.in.Next()...)
+	return array, nil
 }
 
-func (d *decoder) object(depth int) (any, error) {
+func (d *decoder) object(depth int) (_ any, err error) {
 	object := map[string]any{}
-	for d.out = append(d.out, '{'); d.in.More(); {
+	for d.in.Peek() != '}' {
 		if len(object) > 0 {
 			d.out = append(d.out, ',')
 		}
-		token, err := d.in.Token()
-		if err != nil {
-			return nil, err
-		}
-		name, _ := token.(string) // the decoder allows nothing else here
-		d.out = append(appendString(d.out, name), ':')
+		name := d.text(d.in.Next())
+		d.out = append(d.out, ':')
 		if object[name], err = d.value(depth); err != nil {
 			return nil, err
 		}
 	}
-	d.out = append(d.out, '}')
-	_, err := d.in.Token()
-	return object, err
+	d.out = append(d.out, d.in.Next()...)
+	return object, nil
 }
 
 func isModest(n json.Number) bool {

@@ -44,10 +44,10 @@ func TestMemoryBytesCountsSubschemas(t *testing.T) {
 
 func TestParse(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{``, "unexpected EOF"},
-		{`{"type":`, "unexpected EOF"},
+		{``, "unexpected end"},
+		{`{"type":`, "unexpected end"},
 		{`{"a":1]`, "invalid JSON"},
-		{`{} {}`, "more text follows"},
+		{`{} {}`, "after top-level value"},
 		{"{\"title\":\"\xff\"}", "not UTF-8"},
 		{`"string"`, "not a valid schema"},
 		{`{"properties":{"a":{"type":"text"}}}`, "/properties/a/type"},
@@ -63,7 +63,8 @@ func TestParse(t *testing.T) {
 		{`{"maximum":1e999999999}`, "exponent"},
 		{`{"enum":[1e-99999999999999999999]}`, "exponent"},
 		{`{"const":` + strings.Repeat("9", 1000) + `}`, "length"},
-		{strings.Repeat(`{"not":`, 100_000), "nested more than"},
+		{strings.Repeat(`{"not":`, 100_000), "exceeded max depth"},
+		{strings.Repeat(`{"not":`, 201) + "true" + strings.Repeat("}", 201), "nested more than"},
 
 		{strings.Repeat(`{"not":`, format.MaxDepth-1) + "{}" + strings.Repeat("}", format.MaxDepth-1), ""},
 		{`{"maximum":1.7976931348623157e308,"minimum":4.9e-324}`, ""},
