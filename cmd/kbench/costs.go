@@ -144,6 +144,7 @@ func (c *costs) stop(r *report.Result) error {
 	if known && c.othersFrom != nil && c.othersTo != nil {
 		exact := others.Seconds()
 		r.WholeMachine, notClient = &report.Cost{CPUSeconds: exact, Cores: exact / elapsed}, exact+stolen.Seconds()
+		r.WholeMachine.CompilerSeconds = c.compiler.Time.Seconds()
 	}
 	if c.pid == 0 {
 		return nil
@@ -160,4 +161,21 @@ func (c *costs) stop(r *report.Result) error {
 		WrittenBytes: c.wroteTo - c.wroteFrom, ReadBytes: c.readTo - c.readFrom,
 	}
 	return nil
+}
+
+// addFinalSync adds to the machine's cost, if that is known, what a broker has left unwritten. The warm-up's share is left out.
+func addFinalSync(whole *report.Cost, w load.Window, sync func(), readAll func() process.All) error {
+	if whole == nil {
+		return nil
+	}
+	othersFrom := readAll()
+	ownFrom, errFrom := process.Self()
+	sync() // the caller's thread does a part of the work
+	ownTo, errTo := process.Self()
+	others, known := readAll().Since(othersFrom)
+	if !known {
+		return errors.New("--final-sync: the CPU time of other processes is unknown")
+	}
+	whole.CPUSeconds += (others + ownTo - ownFrom).Seconds() * float64(w.End-w.From) / float64(w.End-w.Start)
+	return errors.Join(errFrom, errTo)
 }

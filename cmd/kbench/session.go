@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/sys/unix"
 
 	"kserver/cmd/kbench/integrity"
 	"kserver/cmd/kbench/internal/load"
@@ -144,6 +145,9 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 			s.end = w.End // producers with a rate return after their last record
 		}
 		s.result.Lateness, costErr = lateness(), errors.Join(costs.stop(s.result), remoteCosts(ctx, s.result))
+		if s.o.finalSync {
+			costErr = errors.Join(costErr, addFinalSync(s.result.WholeMachine, w, unix.Sync, process.ReadAll))
+		}
 		return err
 	}
 	if meters := slices.DeleteFunc([]*load.Meter{s.produced, s.consumed}, func(m *load.Meter) bool { return m == nil }); len(meters) > 0 {

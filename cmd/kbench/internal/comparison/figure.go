@@ -68,6 +68,7 @@ var figures = []Figure{
 	{"broker.net_cpu_record", "broker CPU without compiler", "us/record", "without_compiler.cpu_seconds_per_million_records", 1, lower},
 	{"machine.cpu_gb", "whole machine's CPU without kbench", "s/GB", "whole_machine.cpu_seconds_per_gb", 1, lower},
 	{"machine.cpu_record", "whole machine's CPU without kbench", "us/record", "whole_machine.cpu_seconds_per_million_records", 1, lower},
+	{"machine.net_cpu_gb", "whole machine's CPU without kbench and compiler", "s/GB", "machine_without_compiler.cpu_seconds_per_gb", 1, lower},
 	{"broker.cores", "broker CPU", "cores", "broker.cores", 1, neither},
 	{"broker.rss", "broker RSS", "MiB", "broker.max_rss_bytes", perMiB, lower},
 	{"client.cores", "client CPU", "cores", "client.cores", 1, neither},
@@ -112,7 +113,8 @@ func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
 	if f.divided() {
 		r := decoded(result)
 		r.DivideCosts()
-		costs := map[string]any{"broker": r.Broker, "whole_machine": r.WholeMachine, "without_compiler": withoutCompiler(r.Broker)}
+		costs := map[string]any{"broker": r.Broker, "whole_machine": r.WholeMachine, "without_compiler": withoutCompiler(r.Broker),
+			"machine_without_compiler": withoutCompiler(r.WholeMachine)}
 		result, _ = json.Marshal(costs) // after an error, there is no figure
 	}
 	parent := f.path[:strings.LastIndexByte(f.path, '.')+1]
