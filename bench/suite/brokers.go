@@ -68,8 +68,10 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 // flight that its compiler gets CPU time.
 func (r *runningBrokers) warmUp(ctx context.Context, b *runningBroker, d time.Duration) error {
 	fmt.Fprintf(r.progress, "suite: warming up %s for %v\n", b.name, d)
-	cmd := exec.CommandContext(ctx, r.programs.kbench, "e2e", "--bootstrap-server", b.Addr(), "--driver", "raw", "--temporary-topic",
+	address, args := b.endpoint()
+	cmd := exec.CommandContext(ctx, r.programs.kbench, "e2e", "--bootstrap-server", address, "--driver", "raw", "--temporary-topic",
 		"--partitions", "12", "--producers", "2", "--pipeline", "2", "--batch-records", "1", "--warm-up", "0s", "--duration", d.String())
+	cmd.Args = append(cmd.Args, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("warm up %s: %w\n%s", b.name, err, out)
 	}
@@ -88,8 +90,26 @@ func (b *runningBroker) start() (*launch.Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.Port = specs[0].Port
+	b.Port, b.Secure = specs[0].Port, specs[0].Secure
+	for _, s := range specs {
+		err = errors.Join(err, os.Mkdir(s.Dir, 0o755))
+	}
+	if brokerOf(b.name).tls {
+		err = errors.Join(err, writeCertificate(filepath.Join(b.Dir, certificateFile), filepath.Join(b.Dir, keyFile)))
+	}
+	if err != nil {
+		return nil, err
+	}
 	return launch.StartTogether(specs)
+}
+
+// endpoint returns the address for kbench, and the flags that it needs there.
+func (b *runningBroker) endpoint() (address string, args []string) {
+	if !brokerOf(b.name).tls {
+		return b.Addr(), nil
+	}
+	secure := launch.Spec{Port: b.Secure}
+	return secure.Addr(), []string{"--tls-ca", filepath.Join(b.Dir, certificateFile)}
 }
 
 // makeDir creates a broker's directory, or mounts an emulated volume there until stop.

@@ -21,19 +21,23 @@ type broker struct {
 	caching bool          // kserver acknowledges from the page cache
 	volume  bool          // keeps its data on an emulated cloud volume
 	three   bool          // a cluster of three nodes
+	tls     bool          // between those nodes, and for their clients
 	warmUp  time.Duration // of a new JVM, before its first scenario
 }
 
 // brokers are the processes by name. Several systems may share one.
 var brokers = map[string]broker{
-	"kafka":           {kafka: true, warmUp: 45 * time.Second},
-	"kserver-cache":   {caching: true},
-	"kserver":         {},
-	"kafka-volume":    {kafka: true, volume: true, warmUp: 35 * time.Second},
-	"kserver-volume":  {volume: true},
-	"kafka-3":         {kafka: true, three: true, warmUp: 100 * time.Second}, // three compilers share the CPUs
-	"kserver-cache-3": {caching: true, three: true},
-	"kserver-3":       {three: true},
+	"kafka":               {kafka: true, warmUp: 45 * time.Second},
+	"kserver-cache":       {caching: true},
+	"kserver":             {},
+	"kafka-volume":        {kafka: true, volume: true, warmUp: 35 * time.Second},
+	"kserver-volume":      {volume: true},
+	"kafka-3":             {kafka: true, three: true, warmUp: 100 * time.Second}, // three compilers share the CPUs
+	"kserver-cache-3":     {caching: true, three: true},
+	"kserver-3":           {three: true},
+	"kafka-3-tls":         {kafka: true, three: true, tls: true, warmUp: 100 * time.Second},
+	"kserver-cache-3-tls": {caching: true, three: true, tls: true},
+	"kserver-3-tls":       {three: true, tls: true},
 }
 
 // oldSuffix ends the names of the system and the broker that run the executable of --old.
@@ -67,14 +71,17 @@ const (
 )
 
 var systems = map[string]system{
-	"kafka":           {broker: "kafka", durability: pageCache},
-	"kserver-cache":   {broker: "kserver-cache", durability: pageCache},
-	"kserver":         {broker: "kserver", durability: synced},
-	"kafka-3":         {broker: "kafka-3", durability: pageCache + allReplicas},
-	"kserver-cache-3": {broker: "kserver-cache-3", durability: pageCache + allReplicas},
-	"kserver-3":       {broker: "kserver-3", durability: synced + allReplicas},
-	"kafka-volume":    {broker: "kafka-volume", durability: pageCache},
-	"kserver-volume":  {broker: "kserver-volume", durability: synced},
+	"kafka":               {broker: "kafka", durability: pageCache},
+	"kserver-cache":       {broker: "kserver-cache", durability: pageCache},
+	"kserver":             {broker: "kserver", durability: synced},
+	"kafka-3":             {broker: "kafka-3", durability: pageCache + allReplicas},
+	"kserver-cache-3":     {broker: "kserver-cache-3", durability: pageCache + allReplicas},
+	"kserver-3":           {broker: "kserver-3", durability: synced + allReplicas},
+	"kafka-3-tls":         {broker: "kafka-3-tls", durability: pageCache + allReplicas},
+	"kserver-cache-3-tls": {broker: "kserver-cache-3-tls", durability: pageCache + allReplicas},
+	"kserver-3-tls":       {broker: "kserver-3-tls", durability: synced + allReplicas},
+	"kafka-volume":        {broker: "kafka-volume", durability: pageCache},
+	"kserver-volume":      {broker: "kserver-volume", durability: synced},
 	// A third volume would not fit in memory.
 	"kserver-cache-volume": {broker: "kserver-volume", durability: pageCache, topic: "write.caching=true"},
 }
@@ -92,6 +99,7 @@ func (s system) settings() (all []string) {
 	add(s.topic != "", "topic "+s.topic)
 	add(b.volume, "XFS on an emulated volume of 0.9 ms, 3,000 IOPS and 125 MiB/s")
 	add(b.three, "three nodes, broker and controller each; replication factor 3, min.insync.replicas=2")
+	add(b.tls, "TLS for clients and replication")
 	return all
 }
 
@@ -175,9 +183,10 @@ func (e *entry) place(ctx context.Context, sys system, running *runningBrokers) 
 	if err != nil {
 		return err
 	}
-	e.Address, e.PID, e.Dir = b.Addr(), b.process.PID(), b.Dir
+	e.Address, e.Args = b.endpoint()
+	e.PID, e.Dir = b.process.PID(), b.Dir
 	if sys.topic != "" {
-		e.Args = []string{"--topic-config", sys.topic}
+		e.Args = append(e.Args, "--topic-config", sys.topic)
 	}
 	return nil
 }
@@ -225,7 +234,11 @@ func (p *programs) spec(name string) launch.Spec {
 	b, command := brokerOf(name), kserverCommand
 	switch {
 	case b.three:
-		command = launch.NodeCommand(b.kafka, 3, "group.initial.rebalance.delay.ms=0", "log.segment.delete.delay.ms=100")
+		settings := []string{"group.initial.rebalance.delay.ms=0", "log.segment.delete.delay.ms=100"}
+		if b.tls {
+			settings = append(settings, tlsSettings...)
+		}
+		command = launch.NodeCommand(b.kafka, 3, settings...)
 	case b.kafka:
 		command = kafkaCommand
 	}

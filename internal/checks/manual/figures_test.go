@@ -32,6 +32,7 @@ var figureLines = map[string]string{
 	"cpu":        "broker CPU without compiler, s/GB produced",
 	"cpu-record": "broker CPU without compiler, us/record produced",
 	"cpu-read":   "broker CPU without compiler, s/GB consumed",
+	"machine":    "whole machine's CPU without kbench and compiler, s/GB produced",
 	"mb":         "produced, MB/s",
 	"mb-read":    "consumed, MB/s",
 	"mb-reader":  "consumed (reader), MB/s",
