@@ -101,7 +101,8 @@ func (p Policy) WorthJournaling(syncs int, bytes int64, syncsAnyway bool) bool {
 
 // WorthAFrame reports whether a round should use the journal, which costs one sync itself.
 func (p Policy) WorthAFrame(syncsSaved int, bytes int64) bool {
-	return syncsSaved > 1 || syncsSaved == 1 && bytes <= p.latencyBytes(MinSoleBytes)
+	cheaperThanItsSync := syncsSaved == 1 && bytes <= p.latencyBytes(MinSoleBytes)
+	return syncsSaved > 1 || cheaperThanItsSync
 }
 
 // FramesInFlight returns how many rounds may run at once. More and smaller frames shorten the wait for a slow device,
@@ -124,7 +125,8 @@ func (p Policy) WritebackBytes(perRound int64) int64 {
 
 // Step returns the most work that a step of writeback or of a flush may do. A commit on the same device may have to wait for one.
 func (p Policy) Step() (syncs int, bytes int64) {
-	if syncs = min(max(MinStepSyncs, int(MinStepSyncs*p.latency/stepLatency)), MaxStepSyncs); p.away {
+	syncs = min(max(MinStepSyncs, int(MinStepSyncs*p.latency/stepLatency)), MaxStepSyncs)
+	if p.away {
 		syncs = MaxStepSyncs
 	}
 	return syncs, int64(syncs) * MinSyncBytes

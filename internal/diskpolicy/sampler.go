@@ -114,7 +114,8 @@ func (s *Sampler) count() machine.Traffic {
 	}
 	before := s.counted
 	var err error
-	if s.counted, err = s.counters(); err != nil || before == (machine.Traffic{}) {
+	s.counted, err = s.counters()
+	if err != nil || before == (machine.Traffic{}) {
 		return machine.Traffic{}
 	}
 	return s.counted.Since(before)

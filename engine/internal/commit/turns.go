@@ -181,7 +181,8 @@ func (c *Committer) oldestIsDueLocked() bool { return len(c.running) > 0 && c.ru
 // begin moves the queued work into a new round, and starts it. It returns false if this thread cannot begin one now.
 func (c *Committer) begin(h *helper) bool {
 	c.mu.Lock()
-	if !c.mayBeginLocked() || h != nil && !c.suitsLoopLocked() || c.dir.Offline() != nil {
+	suitsThread := h == nil || c.suitsLoopLocked()
+	if !c.mayBeginLocked() || !suitsThread || c.dir.Offline() != nil {
 		c.mu.Unlock()
 		return false
 	}
@@ -232,7 +233,8 @@ func (c *Committer) pause(r *round, mustWait bool) {
 // continueOldest does the next steps of the oldest round. It returns false if there are none for this thread.
 func (c *Committer) continueOldest(h *helper) bool {
 	c.mu.Lock()
-	if !c.oldestIsDueLocked() || h != nil && c.running[0].mustWait {
+	onLoop := h != nil
+	if !c.oldestIsDueLocked() || (onLoop && c.running[0].mustWait) {
 		c.mu.Unlock()
 		return false
 	}
