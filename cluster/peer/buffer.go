@@ -28,7 +28,7 @@ type BufferedRequest struct {
 	Buffer *Buffer
 	// Small lets Send write the request itself. It must have at most a few kilobytes, and the caller must have the class to itself.
 	Small bool
-	// Loop, if not nil, reads the response and calls done, which then must not block. All requests of a class must name the same.
+	// Loop, if not nil, reads the response and calls done, which then must not block. Each loop has its own connection of the class.
 	Loop Loop
 	// Connection is set with the response. It is equal for two responses only if one connection has carried both.
 	Connection any

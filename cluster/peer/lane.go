@@ -21,7 +21,6 @@ import (
 type lane struct {
 	laneKey
 	p      *pool
-	loop   Loop                   // reads the responses, if not nil
 	wake   chan struct{}          // signaled after a call is queued
 	writer atomic.Pointer[writer] // of the latest connection
 

@@ -96,6 +96,11 @@ func TestLoopReadsResponses(t *testing.T) {
 					t.Errorf("the loop has not read the response of %d bytes", size)
 				}
 			}
+			done := make(chan bool)
+			c.Send(to, "fetch", new(kmsg.SyncGroupRequest), time.Hour, func(kmsg.Response, error) { done <- loop.inTurn.Load() })
+			if <-done {
+				t.Error("the loop has called a function that may block")
+			}
 			loop.turnsLeft.Store(1)
 			if ask(4*loopReadBytes) || ask(1) {
 				t.Error("the loop has read more than its share of a turn")

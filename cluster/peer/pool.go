@@ -38,6 +38,7 @@ type outage struct {
 type laneKey struct {
 	to    Node
 	class string
+	loop  Loop // reads the responses, if not nil
 }
 
 // New returns a Pool that connects to other nodes by TCP.
@@ -65,11 +66,16 @@ type call struct {
 
 // Send implements Client.
 func (p *pool) Send(to Node, class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
-	l, alone := p.enqueue(laneKey{to, class}, &call{req: req, done: done}, timeout)
+	key := laneKey{to: to, class: class}
+	b, buffered := req.(*BufferedRequest)
+	if buffered {
+		key.loop = b.Loop
+	}
+	l, alone := p.enqueue(key, &call{req: req, done: done}, timeout)
 	if l == nil {
 		return
 	}
-	if b, ok := req.(*BufferedRequest); ok && b.Small && alone { // the socket is empty, so the write cannot block
+	if buffered && b.Small && alone { // the socket is empty, so the write cannot block
 		if w := l.writer.Load(); w != nil && w.tryFlush() {
 			return
 		}
@@ -90,9 +96,6 @@ func (p *pool) enqueue(key laneKey, c *call, timeout time.Duration) (l *lane, al
 	}
 	if l = p.lanes[key]; l == nil {
 		l = &lane{laneKey: key, p: p, wake: make(chan struct{}, 1)}
-		if b, ok := c.req.(*BufferedRequest); ok {
-			l.loop = b.Loop
-		}
 		p.lanes[key] = l
 		p.running.Go(l.run)
 	}
