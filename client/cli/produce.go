@@ -26,8 +26,8 @@ const (
 	cautiousBatchBytes = 16 << 10
 	// textPerByte allows for base64, and for escapes such as \u0000.
 	textPerByte = 8
-	// maxBufferedBytes and maxBufferedRecords bound the records read and not yet acknowledged.
-	maxBufferedBytes, maxBufferedRecords = 128 << 20, 50_000
+	// maxBufferedBytes bounds the records read and not yet acknowledged.
+	maxBufferedBytes = 128 << 20
 	// unknownTopicRetries is the number of retries for a topic that the broker is still creating.
 	unknownTopicRetries = 8
 	anyPartition        = -1
@@ -193,7 +193,7 @@ func (o produceOptions) inputFormat() (recordtext.Input, error) {
 // producerOptions returns the client options that the flags select.
 func (o produceOptions) producerOptions() ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
-		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(unknownTopicRetries), kgo.MaxBufferedRecords(maxBufferedRecords),
+		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(unknownTopicRetries),
 		kgo.ProducerBatchMaxBytes(int32(cmp.Or(o.maxMessageBytes, maxMessageBytesLimit))), kgo.MaxBufferedBytes(maxBufferedBytes),
 	}
 	codecs := map[string]kgo.CompressionCodec{

@@ -25,7 +25,7 @@ const (
 //
 // The client measures its delivery timeout from a record's timestamp, which does not work for records
 // with explicit timestamps. So the sender has its own timer, which fires when records are pending and
-// none has been acknowledged for --timeout, unless a quota explains that.
+// none has been read or acknowledged for --timeout, unless a quota explains that.
 type sender struct {
 	cl *kgo.Client
 	// large sends the records that do not fit into batchBytes, one at a time. So the broker decides whether the topic allows such a
@@ -45,7 +45,7 @@ type sender struct {
 	refused int
 	// acked says for each of the last records whether it was acknowledged. All earlier ones were.
 	acked []bool
-	// progress is the time since began of the last acknowledgement, or of the first record that waits for one.
+	// progress is the time since began at which the last record was read or acknowledged. So a stream outlasts an outage.
 	progress time.Duration
 	err      error // the first failure
 }
@@ -93,8 +93,8 @@ func (s *sender) count(ctx context.Context) (number int, ok bool) {
 	if ctx.Err() != nil {
 		return 0, false
 	}
+	s.progress = time.Since(s.began)
 	if len(s.acked) == 0 {
-		s.progress = time.Since(s.began)
 		s.alarm.Reset(s.timeout)
 	}
 	s.read++
