@@ -3,12 +3,11 @@
 //
 // It differs from the SDK's default configuration in these ways:
 //
-//   - The role of the pod, task or machine never stands in for a profile that is missing, unreadable or incomplete, and a web
-//     identity comes before a profile only if none is named. Either would be another identity than the operator has chosen.
-//   - Settings that the SDK rejects, such as those of other programs, do not stop plain keys, a credential_process or that role.
-//   - Credentials are renewed before they expire, and stay in use while that fails. Keys without an expiry are read again.
-//   - A profile's credential_process runs without a shell (process.go).
-//   - A CA bundle adds to the system's CAs, and one that cannot be read is no error by itself (bundle.go).
+//   - No other identity stands in for the one that the operator has chosen. So a named profile comes before a pod's web identity,
+//     and a file that is unreadable, malformed or has lost its identity is an error.
+//   - Credentials are renewed before they expire, and stay in use while that fails (renew.go).
+//   - A profile's credential_process needs no shell, which the container image lacks.
+//   - A CA bundle adds to the system's CAs (bundle.go).
 package awsidentity
 
 import (
@@ -16,7 +15,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"io/fs"
+	"os/exec"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -24,89 +24,69 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/smithy-go/logging"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-)
-
-const (
-	// sessionName is the default name of a role's session. It is part of the principal, which must not change when a Kafka
-	// connection reauthenticates. The SDK would choose a new name for each renewal.
-	sessionName = "kserver"
-	// sessionDuration is the default lifetime of an assumed role's credentials.
-	sessionDuration = time.Hour
-	// globalRegion selects the global endpoint of STS.
-	globalRegion = "aws-global"
+	"github.com/kballard/go-shellquote"
 )
 
 // ErrNoCredentials means that the chosen source has given no keys. The error that wraps it has the reason, and no secret.
 var ErrNoCredentials = errors.New("found no credentials")
 
+// errNoIdentity means that the profile leaves the choice to the role of the pod, task or machine.
+var errNoIdentity = errors.New("no keys in AWS_ACCESS_KEY_ID or in the profile")
+
 // Credentials uses the first of these that is configured: keys in the environment, the profile, and, if withRole is set, the
 // role of the pod, task or machine. A pod's web identity comes before the default profile.
-func (p Profile) Credentials(withRole bool) *credentials.Credentials {
-	hadIdentity := p.namesIdentity() // the role must not take over if the file disappears
+func (p Profile) Credentials(withRole bool) *aws.CredentialsCache {
+	podFirst := withRole && p.env.WebIdentityTokenFilePath != "" && !p.chosen
+	roleAllowed := withRole
 	return renewed(func(ctx context.Context) (aws.Credentials, error) {
-		env, _ := config.NewEnvConfig() // an error is about another variable, and the SDK reports it when it loads
-		current := p.readAgain()
-		switch {
-		case env.Credentials.HasKeys():
-			return env.Credentials, nil
-		case withRole && env.WebIdentityTokenFilePath != "" && !p.chosen:
-			return current.roleKeys(ctx)
-		case withRole && !hadIdentity && !current.namesIdentity():
-			return current.roleKeys(ctx)
+		if p.env.Credentials.HasKeys() {
+			return p.env.Credentials, nil
 		}
-		return current.ownKeys(ctx)
+		if !podFirst {
+			keys, err := p.ownKeys(ctx)
+			if err == nil {
+				roleAllowed = false // not even if the file disappears
+			}
+			if !roleAllowed || !errors.Is(err, errNoIdentity) {
+				return keys, err
+			}
+		}
+		cfg, err := p.load(ctx)
+		if err != nil {
+			return aws.Credentials{}, err
+		}
+		return cfg.Credentials.Retrieve(ctx)
 	})
 }
 
 // OwnCredentials is like Credentials, but uses only the profile.
-func (p Profile) OwnCredentials() *credentials.Credentials {
-	return renewed(func(ctx context.Context) (aws.Credentials, error) { return p.readAgain().ownKeys(ctx) })
-}
+func (p Profile) OwnCredentials() *aws.CredentialsCache { return renewed(p.ownKeys) }
 
-// roleKeys returns the credentials of the pod, task or machine.
-func (p Profile) roleKeys(ctx context.Context) (aws.Credentials, error) {
-	var options []func(*config.LoadOptions) error
-	if os.Getenv("AWS_PROFILE")+os.Getenv("AWS_DEFAULT_PROFILE") == "" { // the SDK insists on finding that profile
-		options = append(options, config.WithSharedConfigFiles([]string{}), config.WithSharedCredentialsFiles([]string{}))
-	}
-	cfg, err := p.load(ctx, options...)
-	if err != nil {
-		return aws.Credentials{}, err
-	}
-	return cfg.Credentials.Retrieve(ctx)
-}
-
-// ownKeys returns the credentials of the identity that the profile names.
+// ownKeys returns the credentials of the identity that the profile names, or errNoIdentity.
 func (p Profile) ownKeys(ctx context.Context) (aws.Credentials, error) {
-	keys := aws.Credentials{
-		AccessKeyID: p.settings["aws_access_key_id"], SecretAccessKey: p.settings["aws_secret_access_key"],
-		SessionToken: p.settings["aws_session_token"],
-	}
-	switch {
-	case p.err != nil:
-		return aws.Credentials{}, p.err
-	case !p.namesIdentity():
-		return aws.Credentials{}, fmt.Errorf("no keys in AWS_ACCESS_KEY_ID or in the profile %s", p.name)
-	case p.settings["role_arn"] != "":
-	case keys.HasKeys():
-		return keys, nil
-	case p.settings["credential_process"] != "" && p.settings["sso_role_name"] == "":
-		return runProcess(ctx, p.settings["credential_process"])
+	if err := cmp.Or(checkFile(p.configFile), checkFile(p.credentialsFile)); err != nil {
+		return aws.Credentials{}, err
 	}
 	cfg, err := p.load(ctx, config.WithSharedConfigProfile(p.name))
-	if err != nil {
+	switch {
+	case errors.As(err, new(config.SharedConfigAssumeRoleError)): // it may wrap the next error, for the role's source
+		return aws.Credentials{}, err
+	case errors.As(err, new(config.SharedConfigProfileNotExistError)) && p.name == config.DefaultSharedConfigProfile:
+		return aws.Credentials{}, fmt.Errorf("%w %s", errNoIdentity, p.name)
+	case err != nil:
 		return aws.Credentials{}, err
 	}
-	if source := sourceOf(cfg); source == aws.CredentialSourceIMDS || source == aws.CredentialSourceHTTP {
-		return aws.Credentials{}, fmt.Errorf("the profile %s is incomplete: it has no source of credentials", p.name)
+	switch sourceOf(cfg) {
+	case aws.CredentialSourceIMDS, aws.CredentialSourceHTTP:
+		return aws.Credentials{}, fmt.Errorf("%w %s", errNoIdentity, p.name)
+	case aws.CredentialSourceProfileProcess:
+		if p.settings(ctx).RoleARN == "" {
+			cfg.Credentials = processcreds.NewProviderCommand(processcreds.NewCommandBuilderFunc(p.command))
+		}
 	}
-	keys, err = cfg.Credentials.Retrieve(ctx)
-	if errors.As(err, new(*processcreds.ProviderError)) { // it may quote the output
-		err = errors.New("credential_process has failed")
-	}
+	keys, err := cfg.Credentials.Retrieve(ctx)
 	if err != nil {
-		return aws.Credentials{}, fmt.Errorf("profile %s: %w", p.name, err)
+		return aws.Credentials{}, fmt.Errorf("profile %s: %w", p.name, withoutOutput(err))
 	}
 	return keys, nil
 }
@@ -119,27 +99,40 @@ func sourceOf(cfg aws.Config) aws.CredentialSource {
 	return aws.CredentialSourceUndefined
 }
 
+// command prepares the profile's credential_process. The SDK's own command needs sh, and shares the input of kserver produce.
+func (p Profile) command(ctx context.Context) (*exec.Cmd, error) {
+	args, err := shellquote.Split(p.settings(ctx).CredentialProcess)
+	if err != nil || len(args) == 0 {
+		return nil, fmt.Errorf("credential_process is malformed: %w", cmp.Or(err, exec.ErrNotFound))
+	}
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.WaitDelay = time.Second // a child of the process may keep its output open
+	return cmd, nil
+}
+
+// withoutOutput replaces an error that may quote what a credential_process has printed.
+func withoutOutput(err error) error {
+	didNotStart := errors.As(err, new(*exec.Error)) || errors.As(err, new(*fs.PathError))
+	failed := didNotStart || errors.As(err, new(*exec.ExitError))
+	if errors.As(err, new(*processcreds.ProviderError)) && !failed {
+		return errors.New("credential_process has printed no keys in version 1 of AWS's JSON format")
+	}
+	return err
+}
+
 // load lets the SDK choose a source of credentials. It asks none of them yet.
 func (p Profile) load(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, error) {
-	if os.Getenv("AWS_RETRY_MODE") == "legacy" { // the default of Python's and Java's SDKs, and an error in Go's
-		_ = os.Unsetenv("AWS_RETRY_MODE")
-	}
-	return config.LoadDefaultConfig(ctx, append([]func(*config.LoadOptions) error{
-		config.WithSharedConfigFiles([]string{configFile()}),
-		config.WithSharedCredentialsFiles([]string{credentialsFile()}),
-		config.WithDefaultRegion(globalRegion),
+	return config.LoadDefaultConfig(ctx, append(options,
+		config.WithSharedConfigFiles([]string{p.configFile}),
+		config.WithSharedCredentialsFiles([]string{p.credentialsFile}),
+		config.WithRegion(stsRegion(p.Region)),
 		config.WithLogger(logging.Nop{}),
 		config.WithRetryMaxAttempts(1), // the next use tries again
-		p.withHTTPClient,
-		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 }), // renewer needs the real expiry
+		config.WithHTTPClient(p.httpClient()),
+		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 }), // renewal needs the real expiry
 		config.WithAssumeRoleCredentialOptions(setSessionDefaults),
 		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) {
 			o.RoleSessionName = cmp.Or(o.RoleSessionName, sessionName)
 		}),
-	}, options...)...)
-}
-
-func setSessionDefaults(o *stscreds.AssumeRoleOptions) {
-	o.RoleSessionName = cmp.Or(o.RoleSessionName, sessionName)
-	o.Duration = cmp.Or(o.Duration, sessionDuration)
+	)...)
 }

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
 const (
@@ -83,9 +83,9 @@ func write(t *testing.T, name, text string) {
 }
 
 // identity returns the id of the key, or the error.
-func identity(t *testing.T, c *credentials.Credentials) string {
+func identity(t *testing.T, c *aws.CredentialsCache) string {
 	t.Helper()
-	value, err := c.GetWithContext(nil)
+	value, err := c.Retrieve(t.Context())
 	if err == nil {
 		return value.AccessKeyID
 	}
@@ -96,7 +96,7 @@ func identity(t *testing.T, c *credentials.Credentials) string {
 }
 
 // expect compares an identity with want, which for an error is "error: " and a part of its text.
-func expect(t *testing.T, c *credentials.Credentials, want string) {
+func expect(t *testing.T, c *aws.CredentialsCache, want string) {
 	t.Helper()
 	got := identity(t, c)
 	part, wantsError := strings.CutPrefix(want, "error: ")
@@ -132,15 +132,15 @@ func TestChoiceOfIdentity(t *testing.T) {
 		"instance":                    {env: instance, want: "instance"},
 		"instance disabled":           {want: "error: AWS_EC2_METADATA_DISABLED"},
 		"session name":                {env: and(pod, []string{"AWS_ROLE_SESSION_NAME", "n"}), want: "AssumeRoleWithWebIdentity as n"},
-		"bundle of another program":   {env: and(task, []string{"AWS_CA_BUNDLE", "$HOME/missing"}), want: "task"},
 		"role of a profile": {
 			config: "[default]\nrole_arn=r\nsource_profile=p\n[profile p]\n" + profileKeys, want: "AssumeRole as kserver",
 		},
 
-		"named default before pod": {config: "[default]\n" + profileKeys, env: and(pod, []string{"AWS_PROFILE", "default"}), want: "profile"},
-		"keys beside leftovers":    {config: "\ufeff[default]\nretry_mode=legacy\nsource_profile=gone\n" + profileKeys, want: "profile"},
-		"task beside leftovers":    {config: "[default]\nretry_mode=legacy\n" + ssoPortal, env: task, want: "task"},
-		"retries of another SDK":   {env: and(task, []string{"AWS_RETRY_MODE", "legacy"}), want: "task"},
+		"named default before pod":   {config: "[default]\n" + profileKeys, env: and(pod, []string{"AWS_PROFILE", "default"}), want: "profile"},
+		"variables beside a mistake": {env: and(keys, []string{"AWS_RETRY_MODE", "legacy"}), want: "variable"},
+		"file of Windows":            {config: strings.ReplaceAll("# keys\n\n[default]\n"+profileKeys, "\n", "\r\n"), want: "profile"},
+		"nested settings":            {config: "[default] ; ours\ns3 =\n  max_queue_size = 1\n" + profileKeys, want: "profile"},
+		"half of an SSO login":       {config: "[default]\n" + ssoPortal, env: task, want: "error: sso_role_name"},
 
 		"no role, but a profile": {config: "[default]\n" + profileKeys, env: pod, noRole: true, want: "profile"},
 		"no role":                {env: and(pod, task, instance), noRole: true, want: "error: no keys"},
@@ -149,16 +149,20 @@ func TestChoiceOfIdentity(t *testing.T) {
 			config: "[default]\n" + profileKeys, env: and(pod, task, []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "$HOME/missing"}),
 			want: "error: missing",
 		},
-		"missing profile":         {env: and(pod, named), want: "error: without the profile p"},
-		"missing default profile": {env: and(task, []string{"AWS_DEFAULT_PROFILE", "p"}), want: "error: without the profile p"},
-		"malformed file":          {config: "[default]\nhunter2", env: task, want: "error: malformed"},
-		"unreadable file":         {env: and(task, []string{"AWS_CONFIG_FILE", "$HOME"}), want: "error: malformed"},
-		"half of the keys":        {config: "[default]\naws_access_key_id=i", env: instance, want: "error: partial credentials"},
-		"role without a source":   {config: "[default]\nrole_arn=r", env: task, want: "error: incomplete"},
-		"failed process":          {config: "[default]\ncredential_process=false", env: task, want: "error: has failed"},
-		"process with bad output": {config: "[default]\ncredential_process=echo hunter2", env: task, want: "error: has printed no keys"},
+		"missing profile":          {env: and(pod, named), want: "error: failed to get shared config profile, p"},
+		"missing default profile":  {env: and(task, []string{"AWS_DEFAULT_PROFILE", "p"}), want: "error: failed to get shared config profile, p"},
+		"malformed file":           {config: "[default]\nhunter2", env: task, want: "error: config:2 is malformed"},
+		"byte order mark":          {config: "\ufeff[default]\n" + profileKeys, env: task, want: "error: byte order mark"},
+		"missing bundle":           {env: and(task, []string{"AWS_CA_BUNDLE", "$HOME/missing"}), want: "error: missing"},
+		"retries of another SDK":   {config: "[default]\nretry_mode=legacy\n" + profileKeys, env: task, want: "error: retry_mode"},
+		"missing source of a role": {config: "[default]\nrole_arn=r\nsource_profile=gone", env: task, want: "error: gone"},
+		"unreadable file":          {env: and(task, []string{"AWS_CONFIG_FILE", "$HOME"}), want: "error: is a directory"},
+		"half of the keys":         {config: "[default]\naws_access_key_id=i", env: instance, want: "error: partial credentials"},
+		"role without a source":    {config: "[default]\nrole_arn=r", env: task, want: "AssumeRole as kserver"},
+		"failed process":           {config: "[default]\ncredential_process=false", env: task, want: "error: exit status 1"},
+		"process with bad output":  {config: "[default]\ncredential_process=echo hunter2", env: task, want: "error: has printed no keys"},
 		"the same for a role": {
-			config: "[default]\nrole_arn=r\nsource_profile=p\n[profile p]\ncredential_process=echo hunter2", want: "error: has failed",
+			config: "[default]\nrole_arn=r\nsource_profile=p\n[profile p]\ncredential_process=echo hunter2", want: "error: has printed no keys",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -194,8 +198,9 @@ func TestCommandLineOfProcess(t *testing.T) {
 		`$HOME/helper a  b`:             "[a,b]",
 		`$HOME/helper`:                  "[]",
 		`"$HOME/helper a b"`:            "[a,b]",
-		`"$HOME/my helper"`:             "[]",
-		`"$HOME/my helper" a "b c"`:     "[a,b c]", // as in AWS's manual
+		`"$HOME/my helper" a`:           "[a]",
+		`$HOME/helper a#b "c;d"`:        "[a#b,c;d]",
+		`$HOME/missing`:                 "error: no such file",
 		`$HOME/my\ helper --x='a b' ''`: "[--x=a b,]",
 		`$HOME/helper "a`:               "error: quote",
 	} {
@@ -211,13 +216,13 @@ func TestProcessWithoutExpirationRunsRarely(t *testing.T) {
 	write(t, "helper", helper)
 	synctest.Test(t, func(t *testing.T) {
 		c := ReadProfile("").Credentials(true)
-		for range 400 {
+		for range 100 {
 			expect(t, c, "[a]")
 			time.Sleep(time.Second)
 		}
 	})
 	if runs, err := os.ReadFile(os.ExpandEnv("$HOME/runs")); len(runs) != 2 {
-		t.Errorf("%d runs in 400 s, %v", len(runs), err)
+		t.Errorf("%d runs in 100 s, %v", len(runs), err)
 	}
 }
 
@@ -227,10 +232,29 @@ func TestFileIsReadAgain(t *testing.T) {
 		c := ReadProfile("").Credentials(true)
 		expect(t, c, "profile")
 		write(t, ".aws/config", "[default]\naws_access_key_id=rotated\naws_secret_access_key=hunter2")
-		time.Sleep(time.Second)
+		time.Sleep(rereadInterval)
 		expect(t, c, "rotated")
 		write(t, ".aws/config", "")
-		time.Sleep(time.Second)
+		time.Sleep(rereadInterval)
 		expect(t, c, "error: no keys")
 	})
+}
+
+func TestSecretWithCommentCharacters(t *testing.T) {
+	const secret = "a#b;c"
+	isolate(t, "[default]\naws_access_key_id=i\naws_secret_access_key="+secret)
+	if keys, err := ReadProfile("").Credentials(false).Retrieve(t.Context()); keys.SecretAccessKey != secret {
+		t.Errorf("%q, %v", keys.SecretAccessKey, err)
+	}
+}
+
+// The process and its child hang until the test ends. If it waits for them, they give up, and it gets the keys.
+func TestHangingProcessFails(t *testing.T) {
+	defer func(usual time.Duration) { findTimeout = usual }(findTimeout)
+	findTimeout = 100 * time.Millisecond
+	for _, config := range []string{"[default]\n", "[default]\nrole_arn=r\nsource_profile=p\n[profile p]\n"} {
+		isolate(t, config+"credential_process=$HOME/helper")
+		write(t, "helper", helper+`(for i in $(seq 200); do [ -e "$0" ] || exit; sleep 0.1; done)`)
+		expect(t, ReadProfile("").Credentials(true), "error: profile default")
+	}
 }

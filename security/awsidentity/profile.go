@@ -2,73 +2,63 @@ package awsidentity
 
 import (
 	"cmp"
-	"errors"
+	"context"
 	"fmt"
-	"io/fs"
-	"maps"
 	"os"
-	"slices"
+	"strings"
 
-	"gopkg.in/ini.v1"
+	"github.com/aws/aws-sdk-go-v2/config"
+
+	"kserver/internal/lazy"
 )
 
-const defaultProfile = "default"
-
-// identityKeys are the settings by which a profile names an identity.
-var identityKeys = []string{"aws_access_key_id", "role_arn", "credential_process", "sso_role_name", "login_session"}
-
-// Profile holds the settings of an AWS profile. The SDK reads them too, but skips a file or line that it cannot read.
+// Profile is an AWS profile, together with the variables that override it.
 type Profile struct {
-	name     string
-	chosen   bool // the operator has given the name
-	settings map[string]string
-	err      error // why the settings are not known, or nil
+	Region string // or ""
+
+	name                        string
+	chosen                      bool   // the operator has given the name
+	bundle                      string // the path of a file of CAs, or ""
+	configFile, credentialsFile string
+	env                         config.EnvConfig
 }
 
-func configFile() string {
-	return cmp.Or(os.Getenv("AWS_CONFIG_FILE"), os.ExpandEnv("$HOME/.aws/config"))
-}
-
-func credentialsFile() string {
-	return cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), os.ExpandEnv("$HOME/.aws/credentials"))
-}
-
-// ReadProfile merges a profile's sections in the two AWS files. Without a name, the environment selects the profile.
-// A file that cannot be read is reported when the credentials are used.
+// ReadProfile reads the variables and the AWS files. Without a name, the environment selects the profile.
+// A mistake in them is reported when the credentials are used.
 func ReadProfile(name string) Profile {
-	name = cmp.Or(name, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"))
-	return Profile{name: cmp.Or(name, defaultProfile), chosen: name != ""}.readAgain()
-}
-
-func (p Profile) readAgain() Profile {
-	p.settings, p.err = map[string]string{}, nil
-	for _, path := range []string{configFile(), credentialsFile()} {
-		if _, err := os.Stat(path); err != nil { // such as in a home directory that the service may not enter
-			continue
-		}
-		f, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true}, path)
-		switch {
-		case err == nil:
-			maps.Copy(p.settings, f.Section(p.name).KeysHash())
-			maps.Copy(p.settings, f.Section("profile "+p.name).KeysHash())
-		case errors.Is(err, fs.ErrPermission):
-			p.err = err
-		default: // the parser's message would quote a line
-			p.err = fmt.Errorf("%s is malformed", path)
-		}
+	env, _ := config.NewEnvConfig()
+	name = cmp.Or(name, env.SharedConfigProfile)
+	p := Profile{
+		name: cmp.Or(name, config.DefaultSharedConfigProfile), chosen: name != "", env: env,
+		configFile:      cmp.Or(env.SharedConfigFile, config.DefaultSharedConfigFilename()),
+		credentialsFile: cmp.Or(env.SharedCredentialsFile, config.DefaultSharedCredentialsFilename()),
 	}
-	if p.err == nil && len(p.settings) == 0 && p.name != defaultProfile {
-		p.err = fmt.Errorf("the AWS files are without the profile %s", p.name)
-	}
+	settings := p.settings(context.Background())
+	p.Region, p.bundle = cmp.Or(env.Region, settings.Region), cmp.Or(env.CustomCABundle, settings.CustomCABundle)
 	return p
 }
 
-// namesIdentity reports whether the operator may have chosen an identity, for which the machine's role must not stand in.
-func (p Profile) namesIdentity() bool {
-	return p.err != nil || slices.ContainsFunc(identityKeys, func(key string) bool { return p.settings[key] != "" })
+// settings returns what the files now say about the profile, or nothing if they have a mistake.
+func (p Profile) settings(ctx context.Context) config.SharedConfig {
+	settings, _ := config.LoadSharedConfigProfile(ctx, p.name, func(o *config.LoadSharedConfigOptions) {
+		o.ConfigFiles, o.CredentialsFiles = []string{p.configFile}, []string{p.credentialsFile}
+	})
+	return settings
 }
 
-// Region returns the region of the environment or else of the profile, or "".
-func (p Profile) Region() string {
-	return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p.settings["region"])
+// validLine matches a line that is blank or indented, a comment, a section or a setting.
+var validLine = lazy.Regexp(`^(\s|[#;]|\[.*\]|\w[^=:]*[=:])`)
+
+// checkFile reports a file or a line that the SDK would skip in silence, because it may name the identity.
+func checkFile(path string) error {
+	if _, err := os.Stat(path); err != nil { // such as in a home directory that the service may not enter
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	for i, line := range strings.Split(string(text), "\n") {
+		if line != "" && !validLine().MatchString(line) {
+			return fmt.Errorf("%s:%d is malformed: expected [section] or key = value, in UTF-8 without a byte order mark", path, i+1)
+		}
+	}
+	return err
 }

@@ -6,60 +6,57 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
-	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 )
 
 const (
 	// renewBackoff is the time after a failed renewal for which credentials that are still valid are used.
 	renewBackoff = 30 * time.Second
-	// Keys without an expiry may be rotated. These are the times for which those of a file and those of a process are used.
-	rereadInterval, rerunInterval = time.Second, 5 * time.Minute
+	// rereadInterval is the time for which keys without an expiry are used. They may be rotated.
+	rereadInterval = time.Minute
 )
 
-// renewed returns credentials that call find when they are used and due. Temporary ones are due after 80% of their lifetime.
-func renewed(find aws.CredentialsProviderFunc) *credentials.Credentials {
-	return credentials.New(&renewer{find: find})
+// findTimeout limits one search for credentials. Tests replace it.
+var findTimeout = 30 * time.Second
+
+// renewed returns the SDK's cache, which calls find when the credentials are used and due. Calls of find do not overlap.
+func renewed(find aws.CredentialsProviderFunc) *aws.CredentialsCache {
+	return aws.NewCredentialsCache(&renewal{find: find})
 }
 
-// renewer is a credentials.Provider. Its Credentials serializes the calls.
-type renewer struct {
-	find  aws.CredentialsProviderFunc
-	value credentials.Value // the last that was found
-	due   time.Time         // when find is called again
+// renewal tells the cache when credentials are due, in place of their expiry. Temporary ones are due after 80% of their lifetime.
+type renewal struct {
+	find    aws.CredentialsProviderFunc
+	expires time.Time // the real expiry of the last credentials
 }
 
-// Retrieve keeps credentials that are still valid if their renewal fails.
-func (r *renewer) Retrieve() (credentials.Value, error) {
-	keys, err := r.find(context.Background())
+// Retrieve implements aws.CredentialsProvider.
+func (r *renewal) Retrieve(ctx context.Context) (aws.Credentials, error) {
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	keys, err := r.find(ctx)
 	if err != nil {
-		left := time.Until(r.value.Expiration)
-		r.due = time.Now().Add(max(0, min(renewBackoff, left)))
-		if left <= 0 {
-			return credentials.Value{}, fmt.Errorf("%w (%v)", ErrNoCredentials, err)
-		}
-		return r.value, nil
+		return keys, fmt.Errorf("%w (%v)", ErrNoCredentials, err)
 	}
-	r.value = credentials.Value{
-		AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken,
-		Expiration: keys.Expires, SignerType: credentials.SignatureV4,
+	r.expires = keys.Expires
+	if !keys.CanExpire {
+		return dueAfter(keys, rereadInterval), nil
 	}
-	r.due = time.Now().Add(timeOfUse(keys))
-	return r.value, nil
+	return dueAfter(keys, time.Until(keys.Expires)/5*4), nil
 }
 
-func timeOfUse(keys aws.Credentials) time.Duration {
-	switch {
-	case keys.CanExpire:
-		return time.Until(keys.Expires) / 5 * 4
-	case keys.Source == processcreds.ProviderName:
-		return rerunInterval
+// HandleFailToRefresh implements aws.HandleFailRefreshCredentialsCacheStrategy: it keeps credentials that are still valid.
+func (r *renewal) HandleFailToRefresh(_ context.Context, last aws.Credentials, err error) (aws.Credentials, error) {
+	switch left := time.Until(r.expires); {
+	case last.Source == ec2rolecreds.ProviderName: // the SDK cuts their expiry to an hour, and EC2 extends it during an outage
+		return dueAfter(last, renewBackoff), nil
+	case last.HasKeys() && left > 0:
+		return dueAfter(last, min(renewBackoff, left)), nil
 	}
-	return rereadInterval
+	return aws.Credentials{}, err
 }
 
-func (r *renewer) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	return r.Retrieve()
+func dueAfter(keys aws.Credentials, d time.Duration) aws.Credentials {
+	keys.CanExpire, keys.Expires = true, time.Now().Add(d)
+	return keys
 }
-
-func (r *renewer) IsExpired() bool { return !time.Now().Before(r.due) }

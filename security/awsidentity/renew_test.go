@@ -28,7 +28,7 @@ func TestFailedRenewalKeepsValidCredentials(t *testing.T) {
 			return aws.Credentials{AccessKeyID: "id", SecretAccessKey: "s", CanExpire: true, Expires: time.Now().Add(time.Hour)}, nil
 		})
 		for second := range 3601 {
-			if _, err := c.GetWithContext(nil); (err == nil) != (second < 3600) {
+			if _, err := c.Retrieve(t.Context()); (err == nil) != (second < 3600) {
 				t.Fatalf("after %d s: %v", second, err)
 			}
 			time.Sleep(time.Second)
@@ -36,5 +36,19 @@ func TestFailedRenewalKeepsValidCredentials(t *testing.T) {
 		if calls < 10 || calls > 30 {
 			t.Errorf("%d requests", calls)
 		}
+	})
+}
+
+// The SDK reports at most an hour as the lifetime of an instance's keys, which are valid for six.
+func TestInstanceKeysOutlastAnOutage(t *testing.T) {
+	isolate(t, "", "AWS_EC2_METADATA_DISABLED", "false")
+	synctest.Test(t, func(t *testing.T) {
+		c := ReadProfile("").Credentials(true)
+		expect(t, c, "instance")
+		t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+		time.Sleep(2 * time.Hour)
+		expect(t, c, "instance")
+		c.Invalidate() // as when a service has rejected them
+		expect(t, c, "error: AWS_EC2_METADATA_DISABLED")
 	})
 }

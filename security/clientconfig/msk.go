@@ -8,11 +8,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/minio/minio-go/v7/pkg/credentials"
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/twmb/franz-go/pkg/sasl/aws"
-	"golang.org/x/sync/singleflight"
 
 	"kserver/internal/version"
 	"kserver/security/awsidentity"
@@ -34,9 +32,6 @@ const (
 	iamHandler   = iamPackage + "IAMClientCallbackHandler"
 
 	clientHandlerKey, loginHandlerKey = "sasl.client.callback.handler.class", "sasl.login.callback.handler.class"
-
-	// credentialsTimeout limits a login's wait for credentials, because a credential_process has no timeout.
-	credentialsTimeout = 30 * time.Second
 )
 
 // asksForIAM reports whether the file names the mechanism, or a class of AWS's library.
@@ -111,9 +106,8 @@ func checkIAMOptions(options map[string]string) error {
 
 // iamClient signs each login with the current credentials, for the broker's host.
 type iamClient struct {
-	keys      *credentials.Credentials
-	lookup    singleflight.Group // a source that hangs blocks only one goroutine
-	badBundle error              // why AWS_CA_BUNDLE is not used, or nil
+	keys      *awssdk.CredentialsCache
+	badBundle error // why AWS_CA_BUNDLE is not used, or nil
 }
 
 func newIAMClient(options map[string]string) *iamClient {
@@ -134,7 +128,7 @@ func newIAMClient(options map[string]string) *iamClient {
 func (*iamClient) Name() string { return iamMechanism }
 
 func (c *iamClient) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
-	keys, err := c.currentKeys(ctx)
+	keys, err := c.keys.Retrieve(ctx)
 	if err != nil {
 		return nil, nil, fmt.Errorf("IAM login: %w", errors.Join(err, c.badBundle))
 	}
@@ -147,15 +141,4 @@ func (c *iamClient) Authenticate(ctx context.Context, address string) (sasl.Sess
 		return nil, nil, fmt.Errorf("IAM login: %w: set AWS_REGION", err)
 	}
 	return session, message, nil
-}
-
-func (c *iamClient) currentKeys(ctx context.Context) (credentials.Value, error) {
-	ctx, cancel := context.WithTimeout(ctx, credentialsTimeout)
-	defer cancel()
-	select {
-	case r := <-c.lookup.DoChan("", func() (any, error) { return c.keys.GetWithContext(nil) }):
-		return r.Val.(credentials.Value), r.Err
-	case <-ctx.Done():
-		return credentials.Value{}, fmt.Errorf("the source of the AWS credentials has not responded: %w", ctx.Err())
-	}
 }

@@ -155,7 +155,7 @@ func TestIAMIdentity(t *testing.T) {
 		{"", profile, []string{"AWS_PROFILE", "p"}, "profile in"},
 		{"", profile, nil, "found no credentials ("},
 		{"awsProfileName=p", profile, keys, "profile in"},
-		{"awsProfileName=q", profile, keys, "without the profile"},
+		{"awsProfileName=q", profile, keys, "failed to get shared config profile, q"},
 		{"awsProfileName=p", "[p]\nhunter2", keys, "malformed"},
 		{"awsRoleArn=r", "", keys, "found no credentials (role r: "},
 	} {

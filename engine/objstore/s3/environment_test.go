@@ -39,15 +39,15 @@ func TestRoleDoesNotReplaceProfile(t *testing.T) {
 		"[profile p]\nregion=r":                                                 "of the machine",
 		"[profile p]\nrole_arn=r\nsource_profile=q":                             "failed to load assume role",
 		"[profile p]\nrole_arn=r\naws_access_key_id=i\naws_secret_access_key=s": "127.0.0.1:1",
-		"[profile p]\ncredential_process=false now":                             "credential_process has failed",
-		"[profile p]\nROLE_ARN=r":                                               "incomplete",
+		"[profile p]\ncredential_process=false now":                             "error in credential_process",
+		"[profile p]\nROLE_ARN=r":                                               "127.0.0.1:1",
 		"[profile p]\nregion=r\nnonsense":                                       "malformed",
-		"[profile q]\nregion=r":                                                 "without the profile",
+		"[profile q]\nregion=r":                                                 "failed to get shared config profile, p",
 	} {
 		isolate(t, config, "AWS_PROFILE", "p", "AWS_CONTAINER_CREDENTIALS_FULL_URI", role.URL, "AWS_ENDPOINT_URL_STS", "http://127.0.0.1:1")
 		s, err := New(Config{Location: objstore.Location{Bucket: "test", Endpoint: "127.0.0.1:1", RoleCredentials: true}})
 		must(t, err)
-		if value, err := s.credentials.GetWithContext(nil); !strings.Contains(fmt.Sprint(value.AccessKeyID, err), want) {
+		if value, err := s.keys.Retrieve(t.Context()); !strings.Contains(fmt.Sprint(value.AccessKeyID, err), want) {
 			t.Errorf("%q: %q, %v", config, value.AccessKeyID, err)
 		}
 		must(t, s.Close())

@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awscredentials "github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
@@ -47,7 +49,7 @@ type Store struct {
 	// was lost, the second attempt would report a conflict with the first.
 	client, once *minio.Core
 	transport    *http.Transport
-	credentials  *credentials.Credentials
+	keys         *aws.CredentialsCache
 	badBundle    error // why AWS_CA_BUNDLE is not used, or nil
 	partBytes    int64
 	google       bool
@@ -71,10 +73,10 @@ func New(cfg Config) (*Store, error) {
 	transport.MaxIdleConnsPerHost = maxIdleConns
 	profile := awsidentity.ReadProfile("")
 	s := &Store{
-		bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg, profile), partBytes: partBytes,
+		bucket: l.Bucket, prefix: l.Prefix, transport: transport, keys: newCredentials(cfg, profile), partBytes: partBytes,
 		google: l.Google, encryption: encryptionHeaders(l), keyPause: time.Second, badBundle: profile.TrustBundle(transport),
 	}
-	options := minio.Options{Creds: s.credentials, Secure: !l.PlainHTTP, Region: l.Region}
+	options := minio.Options{Creds: credentials.New(cachedKeys{s.keys}), Secure: !l.PlainHTTP, Region: l.Region}
 	endpoint := l.Endpoint
 	switch {
 	case l.PathStyle:
@@ -86,8 +88,8 @@ func New(cfg Config) (*Store, error) {
 		endpoint = amazonEndpoint // the library chooses the host of the region
 	}
 	inRegion := func(t http.RoundTripper) http.RoundTripper { return t }
-	if fixed := options; l.Region == "" && !l.Google && profile.Region() != "" {
-		fixed.Region = profile.Region()
+	if fixed := options; l.Region == "" && !l.Google && profile.Region != "" {
+		fixed.Region = profile.Region
 		client, err := s.newClient(endpoint, fixed, transport, 1)
 		if err != nil {
 			return nil, err
@@ -98,7 +100,7 @@ func New(cfg Config) (*Store, error) {
 			return nil, err
 		}
 		inRegion = func(t http.RoundTripper) http.RoundTripper {
-			return preferredRegion{t, profile.Region(), l.Bucket, l.Prefix, client, fallback}
+			return preferredRegion{t, profile.Region, l.Bucket, l.Prefix, client, fallback}
 		}
 	}
 	if s.client, err = s.newClient(endpoint, options, inRegion(transport), attempts); err != nil {
@@ -113,16 +115,33 @@ func New(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-func newCredentials(cfg Config, p awsidentity.Profile) *credentials.Credentials {
+func newCredentials(cfg Config, p awsidentity.Profile) *aws.CredentialsCache {
 	if cfg.AccessKeyID != "" {
-		return credentials.NewStaticV4(cfg.AccessKeyID, cfg.SecretAccessKey, "")
+		return aws.NewCredentialsCache(awscredentials.NewStaticCredentialsProvider(cfg.AccessKeyID, cfg.SecretAccessKey, ""))
 	}
 	return p.Credentials(cfg.Location.RoleCredentials)
 }
 
+// cachedKeys is a credentials.Provider that asks the SDK's cache for each request.
+type cachedKeys struct{ cache *aws.CredentialsCache }
+
+func (cachedKeys) IsExpired() bool { return true }
+
+func (c cachedKeys) Retrieve() (credentials.Value, error) {
+	keys, err := c.cache.Retrieve(context.Background())
+	return credentials.Value{
+		AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken,
+		SignerType: credentials.SignatureV4,
+	}, err
+}
+
+func (c cachedKeys) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return c.Retrieve()
+}
+
 func (s *Store) newClient(endpoint string, options minio.Options, transport http.RoundTripper, attempts int) (*minio.Core, error) {
 	if options.Transport, options.MaxRetries = transport, attempts; s.google {
-		options.Transport = googleTransport{transport, s.credentials}
+		options.Transport = googleTransport{transport, options.Creds}
 	}
 	client, err := minio.NewCore(endpoint, &options)
 	if err == nil { // the library prefers Amazon's dual-stack names, which the private DNS of a VPC endpoint does not cover
@@ -280,7 +299,7 @@ func (s *Store) explain(op, key string, err error) error {
 		return fmt.Errorf("%s %s: %w: %s", op, key, objstore.ErrFull, detail)
 	case response.StatusCode == http.StatusForbidden, response.StatusCode == http.StatusUnauthorized,
 		code == minio.AccessDenied, code == "ExpiredToken", code == "InvalidToken":
-		s.credentials.Expire() // they may have been rotated
+		s.keys.Invalidate() // they may have been rotated
 		return fmt.Errorf("%s %s: %w: %s", op, key, objstore.ErrDenied, detail)
 	case response.StatusCode == http.StatusNotImplemented:
 		return fmt.Errorf("%s %s: %w: %s", op, key, errors.ErrUnsupported, detail)
