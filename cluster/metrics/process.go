@@ -1,23 +1,20 @@
 package metrics
 
 import (
-	"os"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
 // residentMemory returns the resident set size of this process in bytes, 0 if it is unknown.
 func residentMemory() int64 {
-	text, err := os.ReadFile("/proc/self/statm")
-	if fields := strings.Fields(string(text)); err == nil && len(fields) > 1 {
-		if pages, err := strconv.ParseInt(fields[1], 10, 64); err == nil {
-			return pages * int64(os.Getpagesize())
-		}
+	self, err := procfs.Self()
+	if err != nil {
+		return 0
 	}
-	return 0
+	pages, _ := self.Statm()
+	return int64(pages.ResidentBytes())
 }
 
 // processorTime returns the user and system CPU time of the process so far.

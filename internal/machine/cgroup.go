@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // cgroup is the directory of a control group. It need not exist.
@@ -24,18 +26,20 @@ func (g cgroup) read(file string) string {
 // mounted. With version 1, a container sees its own group at the root of the mount, but its path on the host.
 func cgroups(root, controller string) iter.Seq[cgroup] {
 	return func(yield func(cgroup) bool) {
-		groups, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup")) // without the file there is no limit
-		for line := range strings.Lines(string(groups)) {
-			_, group, _ := strings.Cut(strings.TrimSpace(line), ":")
-			controllers, path, _ := strings.Cut(group, ":")
-			mount, unified := filepath.Join(root, "sys/fs/cgroup"), controllers == ""
+		_, self, err := readSelf(root)
+		if err != nil {
+			return
+		}
+		groups, _ := self.Cgroups() // without the file there is no limit
+		for _, group := range groups {
+			mount, unified := filepath.Join(root, "sys/fs/cgroup"), len(group.Controllers) == 0
 			if !unified {
-				if !slices.Contains(strings.Split(controllers, ","), controller) {
+				if !slices.Contains(group.Controllers, controller) {
 					continue
 				}
 				mount = filepath.Join(mount, controller) // a link, if several controllers share a mount
 			}
-			for dir := filepath.Clean("/" + path); ; dir = filepath.Dir(dir) {
+			for dir := filepath.Clean("/" + group.Path); ; dir = filepath.Dir(dir) {
 				if !yield(cgroup{filepath.Join(mount, dir), unified}) {
 					return
 				}
@@ -45,4 +49,14 @@ func cgroups(root, controller string) iter.Seq[cgroup] {
 			}
 		}
 	}
+}
+
+// readSelf finds this process in the /proc below root.
+func readSelf(root string) (procfs.FS, procfs.Proc, error) {
+	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
+	if err != nil {
+		return proc, procfs.Proc{}, err
+	}
+	self, err := proc.Self()
+	return proc, self, err
 }

@@ -43,7 +43,7 @@ func TestWriteLimit(t *testing.T) {
 		{"sda", v1, "8:16 1000", false},
 		{"none", v1, "8:0 1000", false},
 	} {
-		root := t.TempDir()
+		root := newRoot(t)
 		for name, text := range map[string]string{
 			"proc/self/cgroup": "7:blkio:/a/b\n0::/a/b", tc.file: tc.text,
 			"sda/dev": "8:0", "sda/sda1/dev": "8:1", "sda/sda1/partition": "1",

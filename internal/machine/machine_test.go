@@ -1,15 +1,26 @@
 package machine
 
 import (
+	"errors"
 	"math"
+	"os"
 	"testing"
 )
+
+// newRoot returns a directory in place of /, whose proc/self is a link as in Linux.
+func newRoot(t *testing.T) string {
+	root := t.TempDir()
+	if err := errors.Join(os.MkdirAll(root+"/proc/1", 0o700), os.Symlink("1", root+"/proc/self")); err != nil {
+		t.Fatal(err)
+	}
+	return root
+}
 
 func TestMemory(t *testing.T) {
 	if bytes, _ := Memory(); bytes < 1<<20 || bytes == math.MaxInt64 {
 		t.Fatalf("the machine has %d bytes", bytes)
 	}
-	root := t.TempDir()
+	root := newRoot(t)
 	write := func(name, text string) { writeFile(t, root, name, text) }
 	write("proc/self/cgroup", "0::/a/b\n")
 	write("sys/fs/cgroup/a/b/memory.max", "max\n")

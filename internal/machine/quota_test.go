@@ -38,7 +38,7 @@ func TestThrottling(t *testing.T) {
 			"3:cpu:/\n", map[string]string{"cpu/cpu.cfs_quota_us": "-1\n", "cpu/cpu.cfs_period_us": "100000\n"}, "cpu", Throttling{},
 		},
 	} {
-		root := t.TempDir()
+		root := newRoot(t)
 		writeFile(t, root, "proc/self/cgroup", c.groups)
 		for file, text := range c.files {
 			writeFile(t, root, "sys/fs/cgroup/"+file, text)

@@ -1,11 +1,6 @@
 package machine
 
-import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"time"
-)
+import "time"
 
 // maxThreads bounds the cost of a reading. The kernel lists the oldest threads first, and those include a server's event loops.
 const maxThreads = 256
@@ -21,7 +16,7 @@ type RunDelay struct {
 func (r RunDelay) Each() time.Duration { return r.Waited / time.Duration(max(1, r.Runs)) }
 
 // RunDelays holds the counters of the process's threads, by thread id.
-type RunDelays map[string]RunDelay
+type RunDelays map[int]RunDelay
 
 // ReadRunDelays reads the counters. The result is empty if the kernel does not keep them.
 func ReadRunDelays() RunDelays { return readRunDelays("/") }
@@ -38,19 +33,16 @@ func (r RunDelays) Since(earlier RunDelays) (longest RunDelay) {
 }
 
 func readRunDelays(root string) RunDelays {
-	tasks, err := os.Open(filepath.Join(root, "proc/self/task"))
+	proc, self, err := readSelf(root)
 	if err != nil {
 		return nil
 	}
-	defer tasks.Close()
-	threads, _ := tasks.Readdirnames(maxThreads) // a part of the list is of use too
+	threads, _ := proc.AllThreads(self.PID)
 	delays := RunDelays{}
-	for _, thread := range threads {
-		text, _ := os.ReadFile(filepath.Join(tasks.Name(), thread, "schedstat")) // the thread may have exited
-		var ran int64
-		var r RunDelay
-		if _, err := fmt.Sscan(string(text), &ran, &r.Waited, &r.Runs); err == nil && r.Runs > 0 { // zeros mean that counting is off
-			delays[thread] = r
+	for _, thread := range threads[:min(len(threads), maxThreads)] {
+		stat, _ := thread.Schedstat() // zeros mean that the thread has exited, or that counting is off
+		if stat.RunTimeslices > 0 {
+			delays[thread.PID] = RunDelay{time.Duration(stat.WaitingNanoseconds), int64(stat.RunTimeslices)}
 		}
 	}
 	return delays

@@ -3,9 +3,8 @@ package process
 import (
 	"errors"
 	"fmt"
-	"os"
-	"strconv"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -81,25 +80,15 @@ func unpin(pid int, before map[int]unix.CPUSet) error {
 // threads returns the threads of pid and of its living descendants.
 func threads(pid int) ([]int, error) {
 	var tids []int
-	queue := []int{pid}
-	for i := 0; i < len(queue) && i < maxDescendants; i++ {
-		entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", queue[i]))
-		switch {
-		case errors.Is(err, os.ErrNotExist) && i > 0:
-			continue // a descendant exited during the scan
-		case errors.Is(err, os.ErrNotExist):
-			return nil, fmt.Errorf("process %d: %w", pid, ErrGone)
-		case err != nil:
-			return nil, err
+	for _, member := range tree(pid) {
+		all, err := procfs.AllThreads(member)
+		descendantExited := member != pid && errors.Is(gone(err), ErrGone)
+		if err != nil && !descendantExited {
+			return nil, fmt.Errorf("process %d: %w", member, gone(err))
 		}
-		for _, e := range entries {
-			tid, err := strconv.Atoi(e.Name())
-			if err != nil {
-				return nil, fmt.Errorf("thread of process %d: %w", queue[i], err)
-			}
-			tids = append(tids, tid)
+		for _, thread := range all {
+			tids = append(tids, thread.PID)
 		}
-		queue = append(queue, children(queue[i])...)
 	}
 	return tids, nil
 }

@@ -2,9 +2,9 @@ package process
 
 import (
 	"os"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // All holds the CPU time of every process and kernel thread except the caller, by process id.
@@ -23,21 +23,24 @@ type times struct {
 const kthreadd = 2
 
 // ReadAll returns nil if the kernel's threads are hidden, as in a container.
-func ReadAll() All { return readAll("/proc") }
+func ReadAll() All { return readAll(procfs.DefaultMountPoint) }
 
-func readAll(proc string) All {
-	entries, _ := os.ReadDir(proc) // without them, the kernel's threads are missing too
+func readAll(dir string) All {
+	proc, err := procfs.NewFS(dir)
+	if err != nil {
+		return nil
+	}
+	processes, _ := proc.AllProcs() // without them, the kernel's threads are missing too
 	all, seesKernel := All{}, false
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil || pid == os.Getpid() {
+	for _, p := range processes {
+		stat, err := p.Stat() // the process may have exited
+		if err != nil || p.PID == os.Getpid() {
 			continue
 		}
-		stat, _ := readFile(proc + "/" + e.Name() + "/stat") // the process may have exited
-		if v, err := statFields(stat); err == nil {
-			all[pid] = times{time.Duration(v[utime]+v[stime]) * tick, time.Duration(v[cutime]+v[cstime]) * tick, v[ppid] == kthreadd}
+		all[p.PID] = times{time.Duration(stat.UTime+stat.STime) * tick, time.Duration(stat.CUTime+stat.CSTime) * tick, stat.PPID == kthreadd}
+		if p.PID == kthreadd {
+			seesKernel = stat.Comm == "kthreadd"
 		}
-		seesKernel = seesKernel || strings.HasPrefix(stat, "2 (kthreadd) ")
 	}
 	if !seesKernel {
 		return nil

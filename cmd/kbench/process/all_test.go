@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -17,7 +18,7 @@ type fakeProc struct {
 // set writes the ticks of a process, and those of the children that it has reaped.
 func (p fakeProc) set(pid, parent int, name string, own, reaped int) {
 	dir := filepath.Join(p.dir, fmt.Sprint(pid))
-	stat := fmt.Sprintf("%d (%s) S %d 0 0 0 0 0 0 0 0 0 %d 0 0 %d 0 0 1 0", pid, name, parent, own, reaped)
+	stat := fmt.Sprintf("%d (%s) S %d 0 0 0 0 0 0 0 0 0 %d 0 0 %d 0 0 1 0", pid, name, parent, own, reaped) + strings.Repeat(" 0", 31)
 	if os.MkdirAll(dir, 0o755) != nil || os.WriteFile(dir+"/stat", []byte(stat), 0o644) != nil {
 		p.t.Fatal("cannot write", dir)
 	}

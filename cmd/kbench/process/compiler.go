@@ -1,10 +1,10 @@
 package process
 
 import (
-	"os"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // compilerThreads holds the CPU time of each compiler thread of a JVM, by thread id.
@@ -30,17 +30,12 @@ func (c *Compiler) Observe(u Usage) {
 // read adds the compiler threads of a process. HotSpot names them "C1 CompilerThread0" and so on, which Linux cuts to 15 bytes.
 // The names of GraalVM and OpenJ9 begin with "JVMCI" and "JIT Compilation".
 func (threads compilerThreads) read(pid int) {
-	tasks := "/proc/" + strconv.Itoa(pid) + "/task/"
-	entries, _ := os.ReadDir(tasks) // the process may have exited
-	for _, e := range entries {
-		stat, _ := readFile(tasks + e.Name() + "/stat") // and so may the thread
+	all, _ := procfs.AllThreads(pid) // the process may have exited
+	for _, thread := range all {
+		stat, _ := thread.Stat() // and so may the thread
 		for _, prefix := range []string{"C1 Compiler", "C2 Compiler", "JVMCI", "JIT Compilation"} {
-			if !strings.HasPrefix(stat, e.Name()+" ("+prefix) {
-				continue
-			}
-			id, _ := strconv.Atoi(e.Name())
-			if f, err := statFields(stat); err == nil {
-				threads[id] = time.Duration(f[utime]+f[stime]) * tick
+			if strings.HasPrefix(stat.Comm, prefix) {
+				threads[thread.PID] = time.Duration(stat.UTime+stat.STime) * tick
 			}
 		}
 	}

@@ -20,9 +20,8 @@ type Disks []machine.Disk
 func DisksOf(pid int) Disks {
 	var d Disks
 	seen := make(map[uint64]bool)
-	queue := []int{pid}
-	for i := 0; i < len(queue) && i < maxDescendants; i++ {
-		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", queue[i])) // its only error is a bad pattern
+	for _, member := range tree(pid) {
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", member)) // its only error is a bad pattern
 		for _, file := range files {
 			var st unix.Stat_t
 			if unix.Stat(file, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || seen[st.Dev] {
@@ -34,7 +33,6 @@ func DisksOf(pid int) Disks {
 				d = append(d, disk)
 			}
 		}
-		queue = append(queue, children(queue[i])...)
 	}
 	return d
 }

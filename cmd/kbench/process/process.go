@@ -6,6 +6,7 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -46,52 +48,53 @@ var ErrGone = errors.New("no such process")
 // Read returns the usage of pid, all its threads and all its living descendants.
 func Read(pid int) (Usage, error) {
 	sum := Usage{compilers: compilerThreads{}}
-	queue := []int{pid}
-	for i := 0; i < len(queue) && i < maxDescendants; i++ {
-		u, err := readOne(queue[i])
-		if err != nil {
-			if i > 0 && errors.Is(err, ErrGone) {
-				continue // a descendant exited during the scan
-			}
-			return Usage{}, fmt.Errorf("process %d: %w", queue[i], err)
+	for _, member := range tree(pid) {
+		err := gone(sum.add(member))
+		descendantExited := member != pid && errors.Is(err, ErrGone)
+		if err != nil && !descendantExited {
+			return Usage{}, fmt.Errorf("process %d: %w", member, err)
 		}
-		sum.User += u.User
-		sum.System += u.System
-		sum.RSSBytes += u.RSSBytes
-		sum.PeakRSSBytes += u.PeakRSSBytes
-		sum.Threads += u.Threads
-		sum.Processes++
-		if name, _ := readFile(fmt.Sprintf("/proc/%d/comm", queue[i])); name == "java\n" {
-			sum.compilers.read(queue[i])
-		}
-		queue = append(queue, children(queue[i])...)
 	}
 	return sum, nil
+}
+
+// add adds the usage of one process.
+func (u *Usage) add(pid int) error {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return err
+	}
+	stat, statErr := p.Stat()
+	status, err := p.NewStatus()
+	if statErr != nil || err != nil {
+		return cmp.Or(statErr, err)
+	}
+	u.User += time.Duration(int(stat.UTime)+stat.CUTime) * tick
+	u.System += time.Duration(int(stat.STime)+stat.CSTime) * tick
+	u.RSSBytes += int64(status.VmRSS)
+	u.PeakRSSBytes += int64(status.VmHWM)
+	u.Threads += stat.NumThreads
+	u.Processes++
+	if stat.Comm == "java" {
+		u.compilers.read(pid)
+	}
+	return nil
 }
 
 // RunTime returns the CPU time of pid's running threads in nanoseconds, for nearly idle processes
 // where Read's resolution of 10 ms is too coarse. It excludes descendants and exited threads.
 func RunTime(pid int) (time.Duration, error) {
-	tasks := fmt.Sprintf("/proc/%d/task", pid)
-	entries, err := os.ReadDir(tasks)
+	threads, err := procfs.AllThreads(pid)
 	if err != nil {
-		return 0, fmt.Errorf("process %d: %w", pid, ErrGone)
+		return 0, fmt.Errorf("process %d: %w", pid, gone(err))
 	}
 	var sum time.Duration
-	for _, e := range entries {
-		text, err := readFile(tasks + "/" + e.Name() + "/schedstat")
-		if errors.Is(err, ErrGone) {
-			continue // the thread exited during the scan
-		}
-		if err != nil {
+	for _, thread := range threads {
+		stat, err := thread.Schedstat()
+		if err != nil && !errors.Is(gone(err), ErrGone) { // a thread may exit during the scan
 			return 0, err
 		}
-		first, _, _ := strings.Cut(text, " ") // time on a processor, in ns (Documentation/scheduler/sched-stats.rst)
-		ns, err := strconv.ParseInt(first, 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("cannot parse the schedstat file of thread %s: %.80q", e.Name(), text)
-		}
-		sum += time.Duration(ns)
+		sum += time.Duration(stat.RunningNanoseconds)
 	}
 	return sum, nil
 }
@@ -111,34 +114,17 @@ func StolenPercent(stolen, elapsed time.Duration) float64 {
 }
 
 // Machine returns the times of the first line of /proc/stat.
-func Machine() (MachineTime, error) {
-	text, err := readFile("/proc/stat")
+func Machine() (MachineTime, error) { return readMachine(procfs.DefaultMountPoint) }
+
+func readMachine(dir string) (MachineTime, error) {
+	proc, err := procfs.NewFS(dir)
 	if err != nil {
 		return MachineTime{}, err
 	}
-	return parseMachine(text)
-}
-
-// parseMachine sums the first line of /proc/stat, without idle time (proc(5)).
-func parseMachine(text string) (m MachineTime, err error) {
-	line, _, _ := strings.Cut(text, "\n")
-	f := strings.Fields(line)
-	if len(f) < 9 || f[0] != "cpu" {
-		return m, fmt.Errorf("cannot parse /proc/stat: %.80q", line)
-	}
-	m.CPUs = strings.Count(text, "\ncpu")
-	for _, i := range []int{1, 2, 3, 6, 7, 8} { // user, nice, system, irq, softirq, steal; 4 and 5 are idle and iowait
-		n, err := strconv.ParseInt(f[i], 10, 64)
-		if err != nil {
-			return m, fmt.Errorf("cannot parse /proc/stat: %w", err)
-		}
-		to := &m.Used
-		if i == 8 {
-			to = &m.Stolen
-		}
-		*to += time.Duration(n) * tick
-	}
-	return m, nil
+	stat, err := proc.Stat()
+	duration := func(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)).Round(tick) }
+	cpu := stat.CPUTotal
+	return MachineTime{duration(cpu.User + cpu.Nice + cpu.System + cpu.IRQ + cpu.SoftIRQ), duration(cpu.Steal), len(stat.CPU)}, err
 }
 
 // Self returns the CPU time of the calling process.
@@ -150,99 +136,25 @@ func Self() (time.Duration, error) {
 	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano()), nil
 }
 
-func readOne(pid int) (Usage, error) {
-	dir := "/proc/" + strconv.Itoa(pid)
-	stat, err := readFile(dir + "/stat")
-	if err != nil {
-		return Usage{}, err
-	}
-	u, err := parseStat(stat)
-	if err != nil {
-		return Usage{}, err
-	}
-	status, err := readFile(dir + "/status")
-	if err != nil {
-		return Usage{}, err
-	}
-	u.RSSBytes = field(status, "VmRSS:") << 10
-	u.PeakRSSBytes = field(status, "VmHWM:") << 10
-	return u, nil
-}
-
-func readFile(name string) (string, error) {
-	b, err := os.ReadFile(name)
+// gone maps the errors of reading a process that has exited to ErrGone.
+func gone(err error) error {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH) {
-		return "", ErrGone
+		return ErrGone
 	}
-	return string(b), err
+	return err
 }
 
-// The numbers of the fields of a stat file that follow the command name (proc(5)).
-const (
-	ppid                         = 1
-	utime, stime, cutime, cstime = 11, 12, 13, 14
-	numThreads                   = 17
-)
-
-// statFields reads those fields from the text of a stat file. The command name, in parentheses, may itself hold spaces and
-// parentheses, so fields count from the last ')'.
-func statFields(stat string) (v [numThreads + 1]int64, err error) {
-	i := strings.LastIndexByte(stat, ')')
-	f := strings.Fields(stat[i+1:])
-	if i < 0 || len(f) < len(v) {
-		return v, fmt.Errorf("cannot parse the stat file: %.80q", stat)
-	}
-	for _, n := range []int{ppid, utime, stime, cutime, cstime, numThreads} {
-		if v[n], err = strconv.ParseInt(f[n], 10, 64); err != nil {
-			return v, fmt.Errorf("cannot parse the stat file: %w", err)
-		}
-	}
-	return v, nil
-}
-
-// parseStat reads CPU times and the number of threads from the text of /proc/PID/stat.
-func parseStat(stat string) (Usage, error) {
-	v, err := statFields(stat)
-	return Usage{
-		User:    time.Duration(v[utime]+v[cutime]) * tick,
-		System:  time.Duration(v[stime]+v[cstime]) * tick,
-		Threads: int(v[numThreads]),
-	}, err
-}
-
-// field returns the first number after name in a "Name:  number unit" text, 0 when absent.
-func field(text, name string) int64 {
-	for line := range strings.Lines(text) {
-		rest, ok := strings.CutPrefix(line, name)
-		if !ok {
-			continue
-		}
-		if f := strings.Fields(rest); len(f) > 0 {
-			if n, err := strconv.ParseInt(f[0], 10, 64); err == nil {
-				return n
-			}
-		}
-	}
-	return 0
-}
-
-// children returns the child processes of every thread of pid, or none if the kernel lacks
-// CONFIG_PROC_CHILDREN.
-func children(pid int) []int {
-	tasks := fmt.Sprintf("/proc/%d/task", pid)
-	entries, err := os.ReadDir(tasks)
-	if err != nil {
-		return nil
-	}
-	var pids []int
-	for _, e := range entries {
-		text, err := os.ReadFile(tasks + "/" + e.Name() + "/children")
-		if err != nil {
-			continue
-		}
-		for f := range strings.FieldsSeq(string(text)) {
-			if child, err := strconv.Atoi(f); err == nil {
-				pids = append(pids, child)
+// tree returns pid and then its descendants. There are none if the kernel lacks CONFIG_PROC_CHILDREN.
+func tree(pid int) []int {
+	pids := []int{pid}
+	for i := 0; i < len(pids) && len(pids) < maxDescendants; i++ {
+		threads, _ := procfs.AllThreads(pids[i]) // the process may have exited
+		for _, thread := range threads {
+			text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pids[i], thread.PID)) // procfs has no reader for it
+			for field := range strings.FieldsSeq(string(text)) {
+				if child, err := strconv.Atoi(field); err == nil {
+					pids = append(pids, child)
+				}
 			}
 		}
 	}
