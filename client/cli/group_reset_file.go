@@ -12,7 +12,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/client/recordtext"
+	"kserver/internal/textfile"
 )
 
 // maxOffsetsFile limits the size of --from-file, in bytes.
@@ -52,7 +52,7 @@ func readOffsetsFile(path string, stdin io.Reader, group string) (client.Offsets
 }
 
 func parseOffsetsFile(r io.Reader, group string) (client.Offsets, error) {
-	text, err := io.ReadAll(io.LimitReader(recordtext.UTF8(r), maxOffsetsFile+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(r), maxOffsetsFile+1))
 	if err != nil {
 		return nil, err
 	}

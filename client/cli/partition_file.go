@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"kserver/client"
+	"kserver/internal/textfile"
 )
 
 // This file reads and writes the JSON of kafka-reassign-partitions.sh. That of kafka-leader-election.sh
@@ -104,16 +105,13 @@ func readPartitionFile(path string, stdin io.Reader) ([]fileEntry, error) {
 }
 
 func parsePartitionFile(r io.Reader) ([]fileEntry, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxPartitionFile+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(r), maxPartitionFile+1))
 	switch {
 	case err != nil:
 		return nil, err
 	case len(text) > maxPartitionFile:
 		return nil, fmt.Errorf("the file is larger than %s; split it", byteSize(maxPartitionFile))
-	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return nil, errors.New("the file is in UTF-16; save it as UTF-8")
 	}
-	text = bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))
 	file := partitionFile{Version: 1}
 	switch err := decodeStrictly(text, &file); {
 	case err != nil:

@@ -37,7 +37,7 @@ func TestInvalidPartitionFile(t *testing.T) {
 	edited := func(old, replacement string) string { return strings.Replace(twoEntries, old, replacement, 1) }
 	for text, want := range map[string]string{
 		"":                                     "the file is empty",
-		"\xff\xfe{\x00":                        "UTF-16",
+		"\xff\xfe{\x00}\x00":                   "lists no partitions",
 		"[]":                                   "expected a JSON object, found array",
 		"null":                                 "lists no partitions",
 		twoEntries[:40]:                        "ends in the middle",

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 
 	"kserver/client"
 	"kserver/client/recordtext"
@@ -418,6 +418,7 @@ func readAll(ctx context.Context, s *session, files []string, in recordtext.Inpu
 			defer f.Close()
 			src, in.Name = f, name
 		} else if onTerminal(src) {
+			in.Typed = true
 			s.out.note("type one record per line; press Ctrl-D to end")
 		}
 		if err := readEach(ctx, recordtext.NewReader(src, in), send); err != nil {
@@ -468,9 +469,5 @@ func readEach(ctx context.Context, r *recordtext.Reader, send func(*kgo.Record))
 // onTerminal reports whether a reader or writer is a terminal.
 func onTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
-	if !ok {
-		return false
-	}
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil
+	return ok && term.IsTerminal(int(f.Fd()))
 }

@@ -16,6 +16,7 @@ import (
 	"kserver/client"
 	"kserver/client/command"
 	"kserver/client/schemas"
+	"kserver/internal/textfile"
 	"kserver/schema"
 	"kserver/schema/format"
 )
@@ -102,7 +103,7 @@ func readSchemaText(name string, src io.Reader) (string, error) {
 		defer file.Close()
 		src = file
 	}
-	text, err := io.ReadAll(io.LimitReader(src, format.MaxTotalBytes+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(src), format.MaxTotalBytes+1))
 	switch {
 	case err != nil:
 		return "", err
@@ -111,7 +112,7 @@ func readSchemaText(name string, src io.Reader) (string, error) {
 	case !utf8.Valid(text):
 		return "", fmt.Errorf("%s is not UTF-8; iconv can convert it", name)
 	}
-	return strings.TrimPrefix(string(text), "\uFEFF"), nil
+	return string(text), nil
 }
 
 // registration is the JSON output of register.

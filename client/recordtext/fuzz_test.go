@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/internal/testkit/fuzzing"
+	"kserver/internal/textfile"
 )
 
 func FuzzParseJSON(f *testing.F) {
@@ -106,7 +107,7 @@ func FuzzReader(f *testing.F) {
 // sent returns the part of a stream that must appear in the records. It excludes byte order marks, the
 // last record's delimiter, and blank records when records have keys.
 func sent(t *testing.T, stream []byte, in Input) []byte {
-	text, err := io.ReadAll(UTF8(bytes.NewReader(stream)))
+	text, err := io.ReadAll(textfile.NewReader(bytes.NewReader(stream)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +127,7 @@ func FuzzReadJSON(f *testing.F) {
 	f.Add([]byte("\ufeff{}\n{"), uint16(3))
 	f.Fuzz(func(t *testing.T, text []byte, most uint16) {
 		all := func(src io.Reader) (values []string, err error) {
-			s := newJSONStream(UTF8(src))
+			s := newJSONStream(textfile.NewReader(src))
 			for {
 				value, err := s.next(int(most))
 				if err != nil {

@@ -8,6 +8,8 @@ import (
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/internal/textfile"
 )
 
 // Input describes the format that a Reader parses.
@@ -37,6 +39,8 @@ type Input struct {
 	Finish func(*kgo.Record) error
 	// MaxBytes bounds the bytes of one record's text. It must be positive.
 	MaxBytes int
+	// Typed means that a terminal is the source. It sends no byte order mark, and a short first line must not wait for one.
+	Typed bool
 }
 
 // Reader parses records from a stream.
@@ -54,14 +58,17 @@ type Reader struct {
 // NewReader returns a Reader for src. It holds at most one record and a buffer in memory.
 func NewReader(src io.Reader, in Input) *Reader {
 	r := &Reader{in: in, src: src}
+	if !in.Typed {
+		src = textfile.NewReader(bufio.NewReaderSize(src, 64<<10)) // the decoder alone would read 4 KiB at a time
+	}
 	switch {
 	case in.Whole:
 	case in.JSON:
-		r.json = newJSONStream(UTF8(src))
+		r.json = newJSONStream(src)
 	case in.JSONValues && len(in.Delimiter)+len(in.KeySeparator) == 0:
-		r.values = &jsonValues{in: in, src: bufio.NewReader(UTF8(src))}
+		r.values = &jsonValues{in: in, src: bufio.NewReader(src)}
 	default:
-		r.lines = bufio.NewScanner(UTF8(src))
+		r.lines = bufio.NewScanner(src)
 		limit := in.MaxBytes + max(len(in.Delimiter), len("\r\n")) + 1 // the scanner wants to see one more byte than it returns
 		r.lines.Buffer(make([]byte, 0, min(64<<10, limit)), limit)
 		if len(in.Delimiter) == 0 {

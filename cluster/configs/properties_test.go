@@ -61,7 +61,12 @@ func TestParsePropertiesEncodings(t *testing.T) {
 	if want := []Setting{{Key: "node.id", Value: "1", Layer: FromFile, Where: "f:1"}, {Key: "log.dirs", Value: "/d", Layer: FromFile, Where: "f:2"}}; err != nil || !cmp.Equal(want, got) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	for _, text := range []string{"\xff\xfea\x00=\x001\x00", "\xfe\xff\x00a\x00=\x001", "a\x00=\x001\x00", "\x00a\x00=\x001"} {
+	for _, text := range []string{"\xff\xfea\x00=\x001\x00", "\xfe\xff\x00a\x00=\x001"} {
+		if got, err := ParseProperties("f", text); err != nil || len(got) != 1 || got[0].Key != "a" || got[0].Value != "1" {
+			t.Errorf("%q: %v, %v", text, got, err)
+		}
+	}
+	for _, text := range []string{"a\x00=\x001\x00", "\x00a\x00=\x001"} {
 		if got, err := ParseProperties("f", text); err == nil || !strings.HasPrefix(err.Error(), "f: the file is binary or in UTF-16") {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf16"
+
+	"kserver/internal/textfile"
 )
 
 // Entry is a key, its value, and the key's line number, starting at 1.
@@ -17,16 +19,16 @@ type Entry struct {
 
 // Parse reads the text of a file as java.util.Properties does: comments begin with #
 // or !, a key ends at the first =, : or blank that no backslash escapes, a backslash at the end of a line joins
-// the next one, and \t \n \r \f \uXXXX mean what they mean in Java. One difference: the text is UTF-8, with or without
-// a byte order mark, where Java takes it as Latin-1.
+// the next one, and \t \n \r \f \uXXXX mean what they mean in Java. One difference: the text is UTF-8, or what
+// its byte order mark says, where Java takes it as Latin-1.
 //
-// A key that appears twice is returned twice, in order. Errors name the file and the line: text in
-// UTF-16, malformed \u escapes, and a continuation that a trailing blank breaks.
+// A key that appears twice is returned twice, in order. Errors name the file and the line: binary
+// data, malformed \u escapes, and a continuation that a trailing blank breaks.
 func Parse(file, text string) ([]Entry, error) {
-	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") || strings.Contains(text, "\x00") {
-		return nil, fmt.Errorf("%s: the file is binary or in UTF-16, which some Windows editors use; save it as UTF-8", file)
+	text = strings.ReplaceAll(textfile.Decode(text), "\n\ufeff", "\n") // files may be concatenated
+	if strings.Contains(text, "\x00") {
+		return nil, fmt.Errorf("%s: the file is binary or in UTF-16 without a byte order mark; save it as UTF-8", file)
 	}
-	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\n\ufeff", "\n") // files may be concatenated
 	var entries []Entry
 	for line := range logicalLines(text) {
 		if line.broken > 0 {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"kserver/internal/lazy"
+	"kserver/internal/textfile"
 )
 
 // The Java system properties that locate authentication files. kserver also accepts them as settings.
@@ -57,7 +58,7 @@ func ReadJAASSection(location string, names ...string) (JAASSection, error) {
 	if len(text) > maxJAASFileBytes {
 		return nil, fmt.Errorf("%s is longer than %d bytes", path, maxJAASFileBytes)
 	}
-	sections, err := parseJAASFile(strings.TrimPrefix(string(text), "\ufeff"))
+	sections, err := parseJAASFile(textfile.Decode(string(text)))
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/config"
 
 	"kserver/internal/lazy"
+	"kserver/internal/textfile"
 )
 
 // The library's parser of krb5.conf ignores included files, and gives up at a value that it does not know, even of a setting that it
@@ -85,7 +86,7 @@ func (r *confReader) readFile(path string) {
 	r.errs = append(r.errs, err)
 	var place []string // the section, and the open blocks
 	var last string    // the previous key, whose block may begin on its own line
-	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for i, line := range strings.Split(textfile.Decode(string(text)), "\n") {
 		if comment := strings.IndexAny(line, "#;"); comment >= 0 {
 			line = line[:comment]
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"kserver/internal/textfile"
 )
 
 // keySet is a parsed JWKS (RFC 7517).
@@ -26,7 +28,7 @@ var errNoKeys = errors.New("it has no key that can check a signature")
 
 func parseKeys(text []byte) (set keySet, err error) {
 	var raw struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &raw); err != nil {
+	if err := json.Unmarshal(textfile.Decode(text), &raw); err != nil {
 		return set, fmt.Errorf("not a valid JWKS: %w", err)
 	}
 	for _, text := range raw.Keys {

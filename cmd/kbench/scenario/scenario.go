@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kserver/cmd/kbench/traffic"
+	"kserver/internal/textfile"
 )
 
 // Extension is the file extension of scenarios. The rest of the file name is the scenario's name.
@@ -196,8 +197,9 @@ func Read(file string) (*Scenario, error) {
 
 // Parse reads the text of the scenario called name. All mistakes are reported together, each with its line.
 func Parse(name, text string) (*Scenario, error) {
+	text = textfile.Decode(text)
 	p := parser{s: &Scenario{Name: name, Text: text}}
-	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
+	lines := strings.Split(text, "\n")
 	if len(lines) > maxLines {
 		return nil, fmt.Errorf("the file has %d lines, more than %d", len(lines), maxLines)
 	}

@@ -23,7 +23,9 @@ var allowed = []rule{
 	{"internal/testkit", []string{"internal/testkit/testport"}},
 	{"internal/machine", nil},
 	{"internal/diskpolicy", []string{"internal/machine"}},
-	{"internal/...", []string{"internal/clock"}},
+	{"internal/textfile", nil},
+	{"internal/timespan", nil},
+	{"internal/...", []string{"internal/clock", "internal/textfile", "internal/timespan"}},
 
 	// Security.
 	{"security/acl", nil},
