@@ -14,6 +14,7 @@ import (
 
 	"kserver/client/command"
 	"kserver/internal/retention"
+	"kserver/internal/timespan"
 	"kserver/protocol/operations"
 )
 
@@ -74,7 +75,7 @@ func (cc *clusterClient) backupLosses(ctx context.Context, broker string, change
 	if after >= before {
 		return nil
 	}
-	cause := "the deleted records and recovery points that are older than " + retention.Duration(after)
+	cause := "the deleted records and recovery points that are older than " + timespan.Format(after)
 	return []command.Loss{{Precision: command.Unknown, OfBackup: true, Cause: cause}}
 }
 

@@ -3,10 +3,12 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
+	"math"
 	"slices"
 	"strings"
 	"time"
+
+	"kserver/internal/timespan"
 )
 
 const (
@@ -54,12 +56,7 @@ func newMeter(out io.Writer, terminal bool, t task, now time.Time) *meter {
 
 // onTerminal reports whether standard error is a terminal that can rewrite a line.
 func (s *session) onTerminal() bool {
-	f, ok := s.cmd.ErrOrStderr().(*os.File)
-	if !ok || slices.Contains(s.conn.Environ, "TERM=dumb") {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	return onTerminal(s.cmd.ErrOrStderr()) && !slices.Contains(s.conn.Environ, "TERM=dumb")
 }
 
 // update records what remains, and displays it if that is due.
@@ -140,24 +137,9 @@ func (m *meter) line() string {
 		rate := float64(last.done-first.done) / last.at.Sub(first.at).Seconds()
 		parts = append(parts, byteSize(int64(rate))+"/s")
 		if m.now.left > 0 {
-			parts = append(parts, roughly(float64(m.now.left)/rate)+" to go")
+			seconds := int64(min(float64(m.now.left)/rate, math.MaxInt32)) + 1
+			parts = append(parts, timespan.Format(seconds*1000)+" to go")
 		}
 	}
 	return strings.Join(parts, ", ")
-}
-
-// roughly formats a number of seconds with the precision that an estimate deserves.
-func roughly(seconds float64) string {
-	const minute, hour, day = 60, 60 * 60, 24 * 60 * 60
-	switch n := int64(min(seconds, 100*day)) + 1; {
-	case n < minute:
-		return fmt.Sprintf("%ds", n)
-	case n < hour:
-		return fmt.Sprintf("%dm%02ds", n/minute, n%minute)
-	case n < 2*day:
-		return fmt.Sprintf("%dh%02dm", n/hour, n%hour/minute)
-	case n < 100*day:
-		return fmt.Sprintf("%d days", n/day)
-	}
-	return "months"
 }

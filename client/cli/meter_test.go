@@ -34,9 +34,9 @@ func TestMeterInPipe(t *testing.T) {
 		m.update(start.Add(time.Duration(second)*time.Second), r)
 	}
 	want := "kserver: the move continues if you press Ctrl-C; to cancel it: kserver undo\n" +
-		"kserver: 2 partitions left, 50 MiB of 1000 MiB (5%), 10 MiB/s, 1m36s to go\n" +
+		"kserver: 2 partitions left, 50 MiB of 1000 MiB (5%), 10 MiB/s, 1 min 36 s to go\n" +
 		"kserver: waiting: broker 4 is down\n" +
-		"kserver: 1 partition left, 100 MiB of 1000 MiB (10%), 10 MiB/s, 1m31s to go\n"
+		"kserver: 1 partition left, 100 MiB of 1000 MiB (10%), 10 MiB/s, 1 min 31 s to go\n"
 	stalled := "kserver: 1 partition left, 100 MiB of 1000 MiB (10%)\n"
 	if got := out.String(); !strings.HasPrefix(got, want) || !strings.HasSuffix(got, stalled) || strings.Count(got, "\n") != 12 {
 		t.Error(got)

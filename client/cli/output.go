@@ -10,6 +10,8 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/dustin/go-humanize/english"
+
 	"kserver/client"
 	"kserver/client/command"
 )
@@ -117,13 +119,8 @@ func ids(list []int32) string {
 	return strings.Join(text, ",")
 }
 
-// count prints a number with its noun.
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+// count prints a number with its noun. Unlike english.Plural, it leaves the digits ungrouped, for scripts.
+func count(n int, noun string) string { return fmt.Sprint(n, " ", english.PluralWord(n, noun, "")) }
 
 // orEmpty makes a nil slice encode as [] instead of null.
 func orEmpty[T any](list []T) []T {

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 
 	"kserver/client"
 )
@@ -264,36 +264,21 @@ func readPassword(s *session, question, file string) (string, error) {
 		defer f.Close()
 		in, source = f, file
 	}
+	var line []byte
+	var err error
 	if onTerminal(in) {
-		restore, err := hideTyping(in.(*os.File))
-		if err != nil {
-			return "", err
-		}
-		defer restore()
 		fmt.Fprint(s.cmd.ErrOrStderr(), question)
-		defer fmt.Fprintln(s.cmd.ErrOrStderr())
+		line, err = term.ReadPassword(int(in.(*os.File).Fd()))
+		fmt.Fprintln(s.cmd.ErrOrStderr())
+	} else {
+		line, err = bufio.NewReader(io.LimitReader(in, 64<<10)).ReadBytes('\n')
 	}
-	line, err := bufio.NewReader(io.LimitReader(in, 64<<10)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err
 	}
-	if line = strings.TrimRight(line, "\r\n"); line == "" {
+	password := strings.TrimRight(string(line), "\r\n")
+	if password == "" {
 		return "", client.Usagef("give the password as the first line of %s", source)
 	}
-	return line, nil
-}
-
-// hideTyping turns the terminal's echo off until restore is called.
-func hideTyping(terminal *os.File) (restore func(), err error) {
-	fd := int(terminal.Fd())
-	before, err := unix.IoctlGetTermios(fd, unix.TCGETS)
-	if err != nil {
-		return nil, err
-	}
-	hidden := *before
-	hidden.Lflag &^= unix.ECHO
-	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &hidden); err != nil {
-		return nil, err
-	}
-	return func() { _ = unix.IoctlSetTermios(fd, unix.TCSETS, before) }, nil
+	return password, nil
 }

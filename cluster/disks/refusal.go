@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"kserver/cluster/metadata"
 	"kserver/engine"
 )
@@ -24,7 +26,7 @@ func noMetadata(dirs []Dir, partitions []engine.TopicPartition) error {
 	return fmt.Errorf(`the cluster metadata log (__cluster_metadata-0) is missing from %s, but this node has %s: %s
   %s
   If the metadata is permanently lost, you can form a new cluster in empty directories; kserver inspect shows what the old ones contain`,
-		strings.Join(paths, ", "), count(len(partitions)), Names(partitions), hint)
+		strings.Join(paths, ", "), english.Plural(len(partitions), "partition", ""), Names(partitions), hint)
 }
 
 // notMounted returns the startup error for a log directory that is empty although it had partitions.
@@ -45,7 +47,7 @@ func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []eng
 	return fmt.Errorf(`%s is empty, and %s of this broker are missing from its log directories: %s
   They were in the directory with id %s. Is its disk mounted? Mount it and start again.%s
   If the disk is permanently lost, start with --lost.log.dirs=%s: these partitions %s`,
-		dirs, count(len(partitions)), Names(partitions), id, without, id, left)
+		dirs, english.Plural(len(partitions), "partition", ""), Names(partitions), id, without, id, left)
 }
 
 // staleDir returns the startup error for a log directory that was replaced by an older directory of
@@ -61,13 +63,6 @@ func list(ids []metadata.UUID) string {
 		texts[i] = id.String()
 	}
 	return strings.Join(texts, ",")
-}
-
-func count(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
 }
 
 // Names formats partitions for a message. It shortens a long list to the first few.

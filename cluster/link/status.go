@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
 	"kserver/protocol/operations"
@@ -89,19 +91,12 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 		}
 	}
 	problem(l.State == operations.LinkPaused, "it is paused")
-	problem(stopped > 0, "copying has stopped in %s", topics(stopped))
-	problem(waiting > 0, "copying is interrupted in %s", topics(waiting))
-	problem(stuck > 0, "the promotion of %s waits for replicas", topics(stuck))
-	problem(len(sync.Grown) > 0, "the source has records past the cut in %s", topics(len(sync.Grown)))
+	problem(stopped > 0, "copying has stopped in %s", english.Plural(stopped, "topic", ""))
+	problem(waiting > 0, "copying is interrupted in %s", english.Plural(waiting, "topic", ""))
+	problem(stuck > 0, "the promotion of %s waits for replicas", english.Plural(stuck, "topic", ""))
+	problem(len(sync.Grown) > 0, "the source has records past the cut in %s", english.Plural(len(sync.Grown), "topic", ""))
 	problem(s.Ms > overdue.Milliseconds(), "it is more than %.0f minutes behind", overdue.Minutes())
 	return s
-}
-
-func topics(n int) string {
-	if n == 1 {
-		return "1 topic"
-	}
-	return fmt.Sprint(n, " topics")
 }
 
 func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {

@@ -349,7 +349,7 @@ func TestNewBrokersDoNotOutvoteTheFirst(t *testing.T) {
 		e.join(shortRetention)
 		e.createTopic(newTopic("everywhere", 3, 3))
 		e.write()
-		e.expectRefusal("would delete records older than 1000 ms", &kmsg.UnregisterBrokerRequest{BrokerID: 2})
+		e.expectRefusal("would delete records older than 1 s", &kmsg.UnregisterBrokerRequest{BrokerID: 2})
 		e.expectExpiry(nil, "everywhere")
 	})
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"kserver/cluster/configs"
 )
 
@@ -48,7 +50,8 @@ func facts(b *configs.Broker, n node, services *httpServices, fresh []string) []
 	if dir := b.Storage.MetadataDir; dir != "" {
 		list = append(list, fact{"metadata", shown(dir)})
 	}
-	list = append(list, fact{"data", strings.Join(dirs, ", ")}, fact{"I/O", backend + ", " + count(b.Network.EventLoops, "event loop")})
+	loops := english.Plural(b.Network.EventLoops, "event loop", "")
+	list = append(list, fact{"data", strings.Join(dirs, ", ")}, fact{"I/O", backend + ", " + loops})
 	if b.Roles.Broker {
 		list = append(list, fact{"durability", durability(b)})
 	}
@@ -90,13 +93,6 @@ func durability(b *configs.Broker) string {
 		setting = configs.DefaultWriteCaching + "=true"
 	}
 	return "acknowledged records are in the page cache; a crash of the machine may lose them (" + setting + ")"
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // absolute returns the absolute form of path, or path itself if that fails.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"kserver/protocol/operations"
 )
 
@@ -30,7 +32,8 @@ func (e *evaluation) judgeBackup() {
 	}
 	if b.Refused > 0 {
 		h.Problems = append(h.Problems, fmt.Sprintf("the bucket has records that %s lost, and gets no new ones: the leaders' logs name them. "+
-			"Restore the bucket, or give up those records with kserver restore claim", count(b.Refused, "partition has", "partitions have")))
+			"Restore the bucket, or give up those records with kserver restore claim",
+			english.Plural(b.Refused, "partition has", "partitions have")))
 	}
 	if slices.ContainsFunc(b.Unprotected.Items, func(t operations.UnprotectedTopic) bool { return !t.Chosen }) {
 		h.Warnings = append(h.Warnings, "the bucket does not get the records of some topics: "+

@@ -12,6 +12,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"kserver/protocol/operations"
 )
 
@@ -206,7 +208,7 @@ func (e *evaluation) findProblems() {
 		problem("%s under-replicated", partitionsAre(n))
 	}
 	if e.Damaged > 0 {
-		problem("%s damaged", count(e.Damaged, "replica is", "replicas are"))
+		problem("%s damaged", english.Plural(e.Damaged, "replica is", "replicas are"))
 	}
 	for _, n := range e.sorted {
 		if n.State == operations.Draining && n.Replicas == 0 && !n.Voter {
@@ -219,7 +221,7 @@ func (e *evaluation) findProblems() {
 			problem("voter %d is %s", n.ID, n.AsController)
 		}
 		if n.OfflineLogDirs > 0 {
-			problem("broker %d has %s", n.ID, count(n.OfflineLogDirs, "offline log directory", "offline log directories"))
+			problem("broker %d has %s", n.ID, english.Plural(n.OfflineLogDirs, "offline log directory", "offline log directories"))
 		}
 		if n.FullLogDir {
 			problem("broker %d has a full log directory", n.ID)
@@ -265,7 +267,7 @@ func (e *evaluation) judgeStop(n *node) {
 		switch others, voters := e.otherVoters(n.ID); {
 		case others > voters/2:
 		case others == voters-1:
-			warn("there will be no active controller until it is back: the quorum has only %s", count(voters, "voter", "voters"))
+			warn("there will be no active controller until it is back: the quorum has only %s", english.Plural(voters, "voter", "voters"))
 		default:
 			risk(losesMajority, others, voters)
 		}
@@ -304,12 +306,5 @@ func (e *evaluation) otherVoters(without ...int32) (others, voters int) {
 	return others, voters
 }
 
-func partitions(n int) string    { return count(n, "partition", "partitions") }
-func partitionsAre(n int) string { return count(n, "partition is", "partitions are") }
-
-func count(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprint(n, " ", many)
-}
+func partitions(n int) string    { return english.Plural(n, "partition", "partitions") }
+func partitionsAre(n int) string { return english.Plural(n, "partition is", "partitions are") }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"kserver/protocol/operations"
 )
 
@@ -49,7 +51,7 @@ func FindSlowness(clients []operations.UsageRow, brokers []operations.BrokerLoad
 		add(Throttled, fmt.Sprintf("client %q of user %q is throttled: it waits long for its quota", c.Client, c.User))
 	}
 	if more := len(clients) - maxThrottled; more > 0 {
-		add(Throttled, count(more, "more client is", "more clients are")+" throttled")
+		add(Throttled, english.Plural(more, "more client is", "more clients are")+" throttled")
 	}
 	syncs := make(map[int32]operations.Mean)
 	cpus := make(map[int32]*operations.CPUShortage)

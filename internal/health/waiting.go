@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 // waiters counts the partitions that wait for the same reason, and collects the brokers that they wait for.
@@ -42,15 +44,16 @@ func (e *evaluation) judgeWaits() {
 			reason = " (" + reason + ")"
 		}
 		h.Problems = append(h.Problems, fmt.Sprintf("%s no running replica that is known to be complete%s: %s accept a possible loss of "+
-			"records with `kserver partition elect --all --unclean`", count(w.partitions, "partition has", "partitions have"), reason, e.remedy(w)))
+			"records with `kserver partition elect --all --unclean`",
+			english.Plural(w.partitions, "partition has", "partitions have"), reason, e.remedy(w)))
 	}
 	if e.commitAlone > 0 {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("%s three or more replicas, but min.insync.replicas=1. If their brokers fail one after "+
-			"another, they stay offline until the last one is back: set it to 2", count(e.commitAlone, "partition has", "partitions have")))
+			"another, they stay offline until the last one is back: set it to 2", english.Plural(e.commitAlone, "partition has", "partitions have")))
 	}
 	if brokers := len(e.Brokers); e.singleReplica > 0 && brokers > 1 {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("%s a single replica, which is offline while its broker is down, and lost with its disk: "+
-			"run `kserver topic alter --all --replicas %d`", count(e.singleReplica, "partition has", "partitions have"), min(brokers, 3)))
+			"run `kserver topic alter --all --replicas %d`", english.Plural(e.singleReplica, "partition has", "partitions have"), min(brokers, 3)))
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"kserver/internal/timespan"
 )
 
 // The topic settings that decide which records are kept.
@@ -107,7 +109,7 @@ func Min(a, b Limits) Limits {
 func (l Limits) Removes() string {
 	var kinds []string
 	if l.Ms != Unlimited {
-		kinds = append(kinds, "records older than "+Duration(l.Ms))
+		kinds = append(kinds, "records older than "+timespan.Format(l.Ms))
 	}
 	if l.Bytes != Unlimited {
 		kinds = append(kinds, "records beyond "+strconv.FormatInt(l.Bytes, 10)+" bytes in a partition")
@@ -115,23 +117,10 @@ func (l Limits) Removes() string {
 	if l.CompactionLagMs != Unlimited {
 		kinds = append(kinds, "records that are not the latest of a key")
 	} else if l.TombstoneMs != Unlimited {
-		kinds = append(kinds, "tombstones older than "+Duration(l.TombstoneMs))
+		kinds = append(kinds, "tombstones older than "+timespan.Format(l.TombstoneMs))
 	}
 	if !l.Tiered {
 		kinds = append(kinds, "records that only the object store has")
 	}
 	return strings.Join(kinds, ", and ")
-}
-
-// Duration formats milliseconds in the largest unit of which they are at least two, so that a wrong unit stands out.
-func Duration(ms int64) string {
-	for _, unit := range []struct {
-		ms   float64
-		name string
-	}{{86_400_000, " days"}, {3_600_000, " hours"}, {60_000, " minutes"}, {1000, " seconds"}} {
-		if n := float64(ms) / unit.ms; n >= 2 {
-			return strings.TrimSuffix(strconv.FormatFloat(n, 'f', 1, 64), ".0") + unit.name
-		}
-	}
-	return strconv.FormatInt(ms, 10) + " ms"
 }

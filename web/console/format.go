@@ -9,6 +9,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"kserver/internal/timespan"
 )
 
 // unknown is shown in place of an unknown value.
@@ -24,7 +27,7 @@ var functions = template.FuncMap{
 	"count":    count,
 	"ids":      ids,
 	"ms":       func(ms float64) string { return duration(ms / 1000) },
-	"plural":   func(n int, word string) string { return counted(int64(n), word) },
+	"plural":   func(n int, word string) string { return english.Plural(n, word, "") },
 	"rate":     perSecond.text,
 	"sentence": sentence,
 	"samePage": func(a, b string) bool {
@@ -62,9 +65,6 @@ func count(number any) string {
 	return humanize.Comma(n)
 }
 
-// maxSpan is the longest duration that is formatted; longer values are capped.
-const maxSpan = 100 * 365 * 24 * time.Hour
-
 // age formats an age; a negative age is unknown.
 func age(d time.Duration) string {
 	switch {
@@ -75,28 +75,7 @@ func age(d time.Duration) string {
 	case d < time.Second:
 		return "< 1 s"
 	}
-	return span(d.Truncate(time.Second))
-}
-
-// span formats a duration with at most two units, such as 1 d 2 h.
-func span(d time.Duration) string {
-	units := []struct {
-		name string
-		long time.Duration
-	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"min", time.Minute}, {"s", time.Second}, {"ms", time.Millisecond}}
-	for i, unit := range units {
-		if d < unit.long && i < len(units)-1 {
-			continue
-		}
-		text := fmt.Sprintf("%d %s", d/unit.long, unit.name)
-		if i+1 < len(units) {
-			if rest := d % unit.long / units[i+1].long; rest > 0 {
-				text += fmt.Sprintf(" %d %s", rest, units[i+1].name)
-			}
-		}
-		return text
-	}
-	return ""
+	return timespan.Format(d.Truncate(time.Second).Milliseconds())
 }
 
 // ids formats a list of broker ids.

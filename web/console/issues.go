@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
+	"kserver/internal/timespan"
 	"kserver/protocol/operations"
 )
 
@@ -27,10 +30,10 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 		add(s.unavailable(), "/health", "Health", "%s", sentence(strings.Join(s.Health.Problems, "; ")))
 	}
 	if n := s.Repairs.Total; n > 0 {
-		add(false, "/moves", "Repairs", "Damage was found in %s.", counted(int64(n), "replica"))
+		add(false, "/moves", "Repairs", "Damage was found in %s.", english.Plural(n, "replica", ""))
 	}
 	if n := s.Balancer.Stuck.Total; n > 0 {
-		add(false, "/moves", "Moves", "The balancer cannot move %s.", counted(int64(n), "partition"))
+		add(false, "/moves", "Moves", "The balancer cannot move %s.", english.Plural(n, "partition", ""))
 	}
 	for _, n := range s.Nodes {
 		if n.State == operations.InMaintenance {
@@ -66,7 +69,7 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 			if left < 0 {
 				add(true, "/node", "This broker", "A certificate of broker %d has expired: clients reject it.", id)
 			} else {
-				add(false, "/node", "This broker", "A certificate of broker %d expires in %s.", id, span(left))
+				add(false, "/node", "This broker", "A certificate of broker %d expires in %s.", id, timespan.Format(left.Milliseconds()))
 			}
 		}
 	}
@@ -77,9 +80,9 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 		}
 	}
 	if lagging == 1 {
-		add(false, "/groups?sort=-behind", "Groups", "A group has a lag of more than %s.", span(highLag))
+		add(false, "/groups?sort=-behind", "Groups", "A group has a lag of more than %s.", timespan.Format(highLag.Milliseconds()))
 	} else if lagging > 1 {
-		add(false, "/groups?sort=-behind", "Groups", "%d groups have a lag of more than %s.", lagging, span(highLag))
+		add(false, "/groups?sort=-behind", "Groups", "%d groups have a lag of more than %s.", lagging, timespan.Format(highLag.Milliseconds()))
 	}
 	slices.SortStableFunc(list, func(a, b issue) int {
 		switch {
@@ -105,13 +108,7 @@ func singleReplicas(m *metadata) (n int) {
 	return n
 }
 
-// partitionsAre returns "1 partition is" or "N partitions are".
-func partitionsAre(n int) string {
-	if n == 1 {
-		return "1 partition is"
-	}
-	return count(n) + " partitions are"
-}
+func partitionsAre(n int) string { return english.Plural(n, "partition is", "partitions are") }
 
 // saturated describes a saturated resource, given the broker's name for it.
 func saturated(resource string) string {

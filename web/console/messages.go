@@ -65,19 +65,16 @@ func (s messageSearch) Summary() string {
 	end := map[bool]string{true: "there are no newer ones yet", false: "there are no older ones"}[s.OldestFirst()]
 	if !s.selects() {
 		if s.Whole {
-			return counted(s.Searched, "message") + "; " + end + "."
+			return english.Plural(int(s.Searched), "message", "") + "; " + end + "."
 		}
-		return counted(s.Searched, "message") + "."
+		return english.Plural(int(s.Searched), "message", "") + "."
 	}
-	found := fmt.Sprintf("%s found in %s (%s)", humanize.Comma(int64(len(s.Rows))), counted(s.Searched, "message"), byteSize(s.Bytes))
+	searched := english.Plural(int(s.Searched), "message", "")
+	found := fmt.Sprintf("%s found in %s (%s)", humanize.Comma(int64(len(s.Rows))), searched, byteSize(s.Bytes))
 	if s.Whole {
 		return found + "; " + end + "."
 	}
 	return found + ", searched until " + moment(s.Until) + "."
-}
-
-func counted(n int64, word string) string {
-	return humanize.Comma(n) + " " + english.PluralWord(int(n), word, "")
 }
 
 // Warning describes what could not be searched, or returns "".

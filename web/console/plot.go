@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"kserver/internal/timespan"
 	"kserver/protocol/operations"
 )
 
@@ -72,7 +73,7 @@ func newPlot(id, title string, unit unit, end time.Time, every time.Duration, li
 	top = unit.ceiling(top)
 	p := &plot{
 		ID: id, Title: title, Lines: lines, Ticks: [3]string{unit.text(top), unit.text(top / 2), unit.text(0)},
-		Span: span(shown), Times: [3]time.Time{end.Add(-shown), end.Add(-shown / 2), end},
+		Span: timespan.Format(shown.Milliseconds()), Times: [3]time.Time{end.Add(-shown), end.Add(-shown / 2), end},
 	}
 	for i := range p.Lines {
 		l := &p.Lines[i]
@@ -182,5 +183,5 @@ func duration(v float64) string {
 	case v < 10 && v != math.Trunc(v):
 		return fmt.Sprintf("%.1f s", v)
 	}
-	return span(time.Duration(v * float64(time.Second)).Truncate(time.Second))
+	return timespan.Format(int64(v) * 1000)
 }

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"kserver/internal/timespan"
 )
 
 // settingRow is a setting with its value and meaning.
@@ -74,7 +75,7 @@ func humanValue(name, value string) string {
 	}
 	switch {
 	case strings.HasSuffix(name, ".ms"):
-		return span(time.Duration(min(n, int64(maxSpan/time.Millisecond))) * time.Millisecond)
+		return timespan.Format(n)
 	case strings.HasSuffix(name, ".bytes"):
 		return humanize.IBytes(uint64(n))
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/client"
+	"kserver/internal/timespan"
 	"kserver/protocol/operations"
 )
 
@@ -121,7 +122,8 @@ func showTopPartitions(v *visit) (any, error) {
 func showTopPast(v *visit) (any, error) {
 	type row = operations.PastLoad
 	columns := []sorting[row]{
-		{"time", column{Name: span(operations.PastInterval) + " from"}, func(a, b row) int { return a.Start.Compare(b.Start) }},
+		{"time", column{Name: timespan.Format(operations.PastInterval.Milliseconds()) + " from"},
+			func(a, b row) int { return a.Start.Compare(b.Start) }},
 		{column: column{Name: "User"}},
 		numberColumn("in", "In", func(r row) int64 { return r.BytesIn }),
 		numberColumn("out", "Out", func(r row) int64 { return r.BytesOut }),

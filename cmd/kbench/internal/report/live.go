@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 )
 
 // liveInterval is the update interval of the progress line.
@@ -21,18 +21,12 @@ type Live struct {
 	done sync.WaitGroup
 }
 
-// IsTerminal reports whether f is a terminal.
-func IsTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil
-}
-
 // StartLive calls state about once a second and shows the returned text on out, until Stop. state
 // receives the time since its last call, and is called from one goroutine. It is never called if out
 // is not a terminal.
 func StartLive(out *os.File, state func(since time.Duration) string) *Live {
 	l := &Live{out: out, stop: make(chan struct{})}
-	if !IsTerminal(out) {
+	if !term.IsTerminal(int(out.Fd())) {
 		return l
 	}
 	l.done.Go(func() {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -86,10 +87,7 @@ func named[T any](noun string, items []T) string {
 	for _, item := range items[:min(len(items), maxNamed)] {
 		names = append(names, fmt.Sprint(item))
 	}
-	if len(items) > 1 {
-		noun += "s"
-	}
-	text := noun + " " + strings.Join(names, ", ")
+	text := english.PluralWord(len(items), noun, "") + " " + strings.Join(names, ", ")
 	if more := len(items) - len(names); more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
