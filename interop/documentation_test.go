@@ -36,9 +36,9 @@ func TestToolExamplesOfDocumentation(t *testing.T) {
 	command := kcat.Command()
 	write("kcat", fmt.Sprintf("%s exec '%s'", command.Env[len(command.Env)-1], command.Path))
 
-	cmd := exec.Command("go", "test", "-count=1", "./internal/checks/manual", "-run", "^TestExamples$", "-tools", `^(kafka-.*|kcat)$`)
+	cmd := exec.Command("go", "test", "-count=1", "./internal/checks/manual", "-run", "^TestExamples$")
 	cmd.Dir = filepath.Dir(filepath.Dir(tools.SourceDir()))
-	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "REQUIRED_TOOLS=.*")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -21,7 +21,10 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends kcat
       - run: go test ./...
+        env:
+          REQUIRED_TOOLS: curl|jq|kcat|openssl # of the manual's examples
       - name: .ci/run quick
         env:
           BASE: ${{ github.event.pull_request.base.sha || github.event.before }}

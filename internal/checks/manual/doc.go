@@ -1,8 +1,8 @@
 // Package manual contains only tests. They check that README.md and the pages in docs are correct.
 //
-//	go test ./internal/checks/manual                            everything, except examples whose tools are not installed
+//	go test ./internal/checks/manual                            everything; an example whose tool is not installed is skipped
 //	go test ./internal/checks/manual -run TestExamples/README   the examples of one page
-//	go test ./internal/checks/manual -tools kafka               fail if a tool with this name is missing; interop/run.sh does this
+//	REQUIRED_TOOLS='curl|kcat' go test ./internal/checks/manual fail if one of these tools is missing; .ci/run does this
 //
 // # What is checked
 //

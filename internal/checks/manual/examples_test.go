@@ -3,7 +3,6 @@ package manual
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,8 +14,6 @@ import (
 	"testing"
 	"time"
 )
-
-var required = flag.String("tools", "^$", "fail when a tool that an example needs is not installed and matches this expression")
 
 const (
 	// timeout limits the run time of an example, and the startup and shutdown of a server.
@@ -171,7 +168,8 @@ func (r *reader) directory() string {
 	return strings.TrimSpace(string(out))
 }
 
-// lacks reports whether an example needs a tool that is not installed.
+// lacks reports whether an example needs a tool that is not installed. The example then shows as a skipped test, or as a failed one if
+// the tool's name matches the expression in REQUIRED_TOOLS.
 func (r *reader) lacks(where, script string) bool {
 	r.t.Helper()
 	found, err := calls(script)
@@ -183,10 +181,12 @@ func (r *reader) lacks(where, script string) bool {
 			continue
 		}
 		if _, err := exec.LookPath(words[0]); err != nil {
-			if regexp.MustCompile(*required).MatchString(words[0]) {
-				r.t.Errorf("%s: %v", where, err)
-			}
-			r.t.Logf("%s is not run: %v", where, err)
+			r.t.Run(filepath.Base(where), func(t *testing.T) {
+				if regexp.MustCompile("^(" + os.Getenv("REQUIRED_TOOLS") + ")$").MatchString(words[0]) {
+					t.Fatalf("%s: %v", where, err)
+				}
+				t.Skipf("%s is not run: %v", where, err)
+			})
 			return true
 		}
 	}
