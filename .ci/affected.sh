@@ -22,7 +22,7 @@ declare -A step_packages=(
 # Without a known change, as in a fresh clone, the default run adds these steps, and races these packages. They exercise most of the
 # broker's code, and the run then takes at most 45 minutes on two slow cores with empty caches.
 basic_steps=(race race-core simulation planted protocol-fuzz javascript selftest workflow)
-basic_packages='./cluster ./engine'
+basic_packages='./cluster ./engine ./engine/internal/partlog ./engine/internal/cleaner'
 
 # A change to one of these files adds every step.
 common_paths='^(go\.(mod|sum)|\.ci/(run|steps\.sh|affected\.sh))$'

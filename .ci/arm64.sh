@@ -12,7 +12,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-packages=${PACKAGES:-netio netio/uring sendfile pagecache engine engine/internal/disk}
+packages=${PACKAGES:-netio netio/uring sendfile pagecache engine engine/internal/disk engine/internal/partlog engine/internal/cleaner}
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/kserver-arm64
 modules=(virtio_mmio virtio_blk crc32c_generic ext4 ghash-generic gcm tls)
 # These tests take minutes under emulation: engine's sweeps on a file system in memory, and one of netio with 32,000 requests.

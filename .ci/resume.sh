@@ -1,5 +1,6 @@
 # Lets .ci/run all continue after a failure or an interruption. A step that has passed is recorded in git's directory, and does not
 # run again on the same commit. Skipped steps do. Nothing is recorded or reused while the working tree differs from the commit.
+# Each failure is recorded too, so that a later pass cannot hide it.
 
 record=$(git rev-parse --absolute-git-dir)/ci-all
 resumable= # set while this run uses the record
@@ -24,6 +25,7 @@ open_record() {
 	resumable=1
 	if [ "$key" = "$(cat "$record/key" 2>/dev/null)" ]; then
 		echo "resuming the run of this commit; to start again, remove $record"
+		[ ! -e "$record/failures" ] || cp "$record/failures" "$work/earlier-failures"
 	else
 		rm -rf "$record"
 		mkdir "$record"
@@ -45,11 +47,14 @@ unchanged() {
 # and clean checks what they leave.
 passed_before() { unchanged && [[ $1 != binary && $1 != clean ]] && [ -e "$record/$1.passed" ]; }
 
-# record_result NAME RESULT records a pass. A failure revokes it, also in a run of single steps.
+# record_result NAME RESULT records a pass, or a failure with its first failed tests. A failure revokes the pass, also in a run of single
+# steps.
 record_result() {
 	if unchanged && [ "$2" = passed ]; then
 		: >"$record/$1.passed"
 	elif [ "$2" = FAILED ]; then
 		rm -f "$record/$1.passed"
+		[ -e "$record/key" ] && [ "$(run_key)" = "$(cat "$record/key")" ] || return 0
+		echo "$1 $(date -u +%FT%TZ)" $(grep -oP -m 5 -- '--- FAIL: \K\S+' "$work/$1.log") >>"$record/failures"
 	fi
 }

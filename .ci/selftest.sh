@@ -87,6 +87,13 @@ rm "$tmp/kill.sh"
 git checkout -q README.md
 expect 1 '!format kill test' all # they passed on another tree
 rm "$tmp"/*.sh
-FUZZ_TIME=7h expect 0 'format fuzz' all
+echo 'echo "--- FAIL: TestFlaky (1.00s)"; false' >"$tmp/kill.sh"
+FUZZ_TIME=7h expect 1 'format fuzz kill' all
+FUZZ_TIME=7h expect 1 'kill' kill
+rm "$tmp/kill.sh"
+FUZZ_TIME=7h expect 0 '!fuzz kill' all
+attempts=$(grep -c '^failed in an earlier attempt: kill .* TestFlaky$' "$tmp/output" || true)
+[[ $attempts = 2 && $(tail -n 1 "$tmp/output") = *'; FAILED EARLIER: kill kill' ]] ||
+	{ cat "$tmp/output"; echo "the summary does not name both failed attempts"; exit 1; }
 [ ! -e .git/ci-all ] || { echo "a complete run has left its record"; exit 1; }
 echo "the choice of steps and resuming work"

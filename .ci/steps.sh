@@ -81,7 +81,7 @@ need_killloop() {
 }
 
 # need_commands COMMAND:PACKAGE... installs the Debian packages of the commands that are missing. Without root or
-# apt-get it does nothing, and the program that needs them skips its run.
+# apt-get it does nothing, and the program that needs them skips its run or fails.
 need_commands() {
 	local pair packages=()
 	for pair in "$@"; do command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}"); done
@@ -210,8 +210,12 @@ step_smoke() {
 	[ -e "$work/data/.kafka_cleanshutdown" ] || { echo "the data directory is not marked clean"; ls -la "$work/data"; return 1; }
 }
 
-# The test command of README.md, without the checks that the step vet makes.
-step_test() { go_test -vet=off -timeout 20m ./...; }
+# The test command of README.md, without the checks that the step vet makes. Only the manual's examples with Kafka's tools may be
+# skipped: interop-rest runs those.
+step_test() {
+	need_commands curl:curl jq:jq kcat:kcat openssl:openssl
+	REQUIRED_TOOLS='curl|jq|kcat|openssl' go_test -vet=off -timeout 20m ./...
+}
 
 step_differential() { differential io_uring; }
 
@@ -278,7 +282,7 @@ step_javascript() { web/console/browser/run.sh --types; }
 # The affected packages that have sweeps, with all their cases. The steps planted and simulation run the tests that it skips.
 step_sweeps() {
 	local packages
-	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*testkit\/sweep/ { print $1 }')
+	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*(testkit\/sweep|logtest)/ { print $1 }')
 	echo "to repeat a test: FULL_SWEEPS=1 go test -tags invariants -run TEST PACKAGE"
 	[ -z "$packages" ] || FULL_SWEEPS=1 checked_test -skip '^Test(Planted|Seeds$|Links$)' $packages
 }
@@ -380,7 +384,7 @@ step_workflow() {
 step_race-rest() {
 	local status=0
 	race_packages $(affected_among "$rarely_raced") || status=1
-	race_test -run "^Test($long_tests)\$" ./engine ./cluster/{tier,api/usage,control/controller} || status=1
+	race_test -run "^Test($long_tests)\$" ./engine{,/internal/cleaner} ./cluster/{tier,api/usage,control/controller} || status=1
 	FULL_SWEEPS=1 race_test ./cluster/sim ./netio \
 		-run '^Test(AllDisksHangRepeatedly|ControlledStop|HungDisk|LateMarkers|LostQuorum|MixedAnswers)$' || status=1
 	return $status
@@ -391,7 +395,7 @@ step_race-rest() {
 step_sweeps-rest() {
 	export FULL_SWEEPS=1
 	echo "to repeat a test, set FULL_SWEEPS=1"
-	go_test -vet=off -timeout 30m ./engine ./cluster/replica ./cluster/sim
+	go_test -vet=off -timeout 30m ./engine{,/internal/{partlog,cleaner}} ./cluster/replica ./cluster/sim
 	checked_test -run '^TestPlanted' ./engine
 }
 
