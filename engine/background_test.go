@@ -2,14 +2,17 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kserver/engine/internal/compact"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 )
@@ -118,7 +121,7 @@ func TestAppendsDoNotWaitForTheSyncsOfRetention(t *testing.T) {
 	watch = func() {
 		fsys.once(vfs.OpSyncDir, testTP.String(), func() {
 			// An append at a wrong offset is rejected once it has the lock.
-			_, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1, NoWait: true, AtOffset: new(int64)})
+			_, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1, NoWait: true, AtOffset: new(int64)})
 			free = append(free, errors.Is(err, ErrUnexpectedOffset))
 			watch()
 		})
@@ -167,5 +170,59 @@ func TestMoveHoldsUpNoOtherLog(t *testing.T) {
 	must(t, m.MoveLog(l, "/b"))
 	if runFor(m, now, time.Second); l.Dir() != "/b" || other.LogEndOffset() != 0 {
 		t.Errorf("one log is in %s, and the other ends at %d", l.Dir(), other.LogEndOffset())
+	}
+}
+
+// TestCompactionAborts checks that a cleaning has no effect if the log changes before the segments are
+// swapped.
+func TestCompactionAborts(t *testing.T) {
+	for name, change := range map[string]func(*LogManager, *Log) error{
+		"truncate": func(_ *LogManager, l *Log) error { return l.TruncateTo(l.LogEndOffset() - 1) },
+		"delete":   func(m *LogManager, l *Log) error { return m.Delete(testTP) },
+		"retention": func(m *LogManager, l *Log) error {
+			cfg := l.Config()
+			cfg.Delete, cfg.RetentionBytes = true, 1
+			l.SetConfig(cfg)
+			return m.RunRetention()
+		},
+		"policy": func(_ *LogManager, l *Log) error {
+			cfg := l.Config()
+			cfg.Compact = false
+			l.SetConfig(cfg)
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, l := compactedLog(t, vfs.NewMem(), newManualClock(), compactedConfig())
+			defer m.Close()
+			for i := range 60 {
+				appendKeyed(t, l, one(fmt.Sprintf("k%d", i%4), fmt.Sprint(i)))
+			}
+			rollNow(t, l)
+			appendKeyed(t, l, one("k0", "last"))
+			settle(t, l)
+			segments := len(l.Segments())
+			task, found := m.cleaner.Pick()
+			if !found {
+				t.Fatal("nothing is due")
+			}
+			if err := change(m, l); err != nil {
+				t.Fatal(err)
+			}
+			var w compact.Compactor
+			err := m.cleaner.Clean(&w, task)
+			if !errors.Is(err, partlog.ErrCleaningAborted) && !errors.Is(err, ErrLogClosed) && !errors.Is(err, segment.ErrGone) {
+				t.Fatalf("cleaned: %v", err)
+			}
+			if s := m.CleanerStats(); s.Aborted != 1 || s.Uncleanable != 0 || s.InProgress != 0 {
+				t.Fatalf("%+v", s)
+			}
+			if at := dirOf(l).CleanedTo(testTP); at != 0 {
+				t.Fatalf("cleaned to %d", at)
+			}
+			if name == "policy" && len(l.Segments()) != segments {
+				t.Fatal("segments were exchanged")
+			}
+		})
 	}
 }

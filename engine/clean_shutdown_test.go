@@ -49,6 +49,6 @@ func TestShutdownIsCleanWithoutRoomForASnapshot(t *testing.T) {
 	fsys := vfs.NewFault(vfs.NewMem(), vfs.Rule{Op: vfs.OpCreate, Glob: "*.snapshot", Err: syscall.ENOSPC})
 	m := openManager(t, Config{FS: fsys, Stepped: true})
 	const worthASnapshot = 8 << 10
-	appendBatch(t, create(t, m, testTP, DefaultLogConfig()), batchSpec{padBytes: worthASnapshot})
+	appendBatch(t, create(t, m, testTP, DefaultLogConfig()), batchSpec{PadBytes: worthASnapshot})
 	must(t, m.Close())
 }

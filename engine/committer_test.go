@@ -86,7 +86,7 @@ func TestSharedRoundFailsAsAWhole(t *testing.T) {
 		m, logs := manyJournaledLogs(t, fault, 128, 4)
 		end := logs[0].DurableEndOffset()
 		for _, l := range logs {
-			appendBatch(t, l, batchSpec{padBytes: 300}) // too large for the tail in memory
+			appendBatch(t, l, batchSpec{PadBytes: 300}) // too large for the tail in memory
 		}
 		fault.AddRule(vfs.Rule{Op: vfs.OpRead, Glob: glob, Err: syscall.EIO})
 		m.Step()

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"path/filepath"
 	"slices"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/testkit/sweep"
 )
@@ -30,7 +32,7 @@ func TestCostsPerLog(t *testing.T) {
 		m.Step()
 		must(t, m.Checkpoint())
 		write := func(epoch int32) {
-			batch := batchSpec{padBytes: batchBytes, ts: dirOf(logs[0]).m.env.NowMs() + logs[0].LogEndOffset()}.build(t)
+			batch := batchSpec{PadBytes: batchBytes, TS: dirOf(logs[0]).m.env.NowMs() + logs[0].LogEndOffset()}.Build(t)
 			for some := range slices.Chunk(logs, 100) {
 				for _, l := range some {
 					_, err := l.AppendAsLeader(slices.Clone(batch), AppendOptions{LeaderEpoch: epoch})
@@ -89,7 +91,7 @@ func TestCleanRestartRereadsNoLog(t *testing.T) {
 	m := openManager(t, cfg)
 	l := create(t, m, testTP, DefaultLogConfig())
 	for i := range int64(4000) {
-		appendBatch(t, l, batchSpec{padBytes: 1000, ts: 1 + i})
+		appendBatch(t, l, batchSpec{PadBytes: 1000, TS: 1 + i})
 	}
 	must(t, m.Close())
 	m = openManager(t, cfg)
@@ -97,4 +99,72 @@ func TestCleanRestartRereadsNoLog(t *testing.T) {
 	if c := measure(fsys, 1, func() { must(t, m.Logs()[0].Load()) }); c.bytesRead > 100_000 {
 		t.Errorf("the load of 4 MB costs %+v", c)
 	}
+}
+
+// What recovery reads for an abort after the checkpoint does not depend on the size of the segment.
+func TestRecentAbortRereadsNoSegment(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	defer m.Close()
+	l := create(t, m, testTP, DefaultLogConfig())
+	abortTxn(t, l, 1)
+	appendBatch(t, l, batchSpec{PID: 2, Txn: true}) // open at the checkpoint
+	for i := range int64(10_000) {
+		appendBatch(t, l, batchSpec{PadBytes: 4000, TS: dirOf(l).m.env.NowMs() + i})
+	}
+	m.Step()
+	must(t, m.Checkpoint())
+	appendMarker(t, l, markerBatch(t, 2, 0, false, 1))
+	abortTxn(t, l, 3)
+	m.Step()
+
+	fsys := &watchedFS{FS: mem.Kill()}
+	again := openManager(t, Config{FS: fsys, Stepped: true})
+	defer again.Close()
+	c := measure(fsys, 1, func() { expectAborted(t, again.Logs()[0], 1, 2, 3) })
+	if t.Logf("%+v", c); c.bytesRead > 1<<20 {
+		t.Errorf("the recovery of 40 MB costs %+v", c)
+	}
+}
+
+// A fetch far behind opens only the transaction indexes that exist, and notices if one of them is lost.
+func TestAbortedTxnsOpenOnlyExistingIndexes(t *testing.T) {
+	const segments = 2000
+	fsys := &watchedFS{FS: vfs.NewMem()}
+	m := openManager(t, Config{FS: fsys, Stepped: true})
+	l := create(t, m, testTP, DefaultLogConfig())
+	appendBatch(t, l, batchSpec{PID: 1, Txn: true})
+	for range segments {
+		appendBatch(t, l, batchSpec{})
+		must(t, l.Seal())
+	}
+	appendMarker(t, l, markerBatch(t, 1, 0, false, 1))
+	sums, txnIndex := filepath.Join(pathOf(l), ondisk.TxnChecksumsFile), activeSegment(l).Txns.Path()
+	check := func(when string) {
+		must(t, l.Load())
+		opens := 0
+		fsys.watch(func(op vfs.Op, _ string, _ int) {
+			if op == vfs.OpOpen {
+				opens++
+			}
+		})
+		if txns, err := l.AbortedTxns(0, 1); err != nil || len(txns) != 1 || opens != 1 {
+			t.Errorf("%s: %d files opened for %v, %v", when, opens, txns, err)
+		}
+	}
+	restart := func(lost string) {
+		must(t, m.Close())
+		must(t, fsys.Remove(lost))
+		m = openManager(t, Config{FS: fsys, Stepped: true})
+		l = create(t, m, testTP, DefaultLogConfig())
+	}
+	check("as written")
+	restart(txnIndex)
+	expectAborted(t, l, 1)
+	check("after a rebuild")
+	restart(sums)
+	check("without checksums, as Kafka leaves it")
+	must(t, fsys.Remove(txnIndex))
+	expectAborted(t, l, 1)
+	must(t, m.Close())
 }

@@ -15,7 +15,7 @@ func TestCrashInTruncationWithinABatch(t *testing.T) {
 		m := openManager(t, Config{FS: fault, Stepped: true})
 		l := create(t, m, testTP, testLogConfig())
 		for range 3 {
-			appendBatch(t, l, batchSpec{records: 3})
+			appendBatch(t, l, batchSpec{Records: 3})
 		}
 		m.Step()
 		if err := m.Checkpoint(); err != nil {
@@ -53,7 +53,7 @@ func TestCrashKeepsNoSecondSegmentAlone(t *testing.T) {
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
 	for len(segmentsOf(l)) < 3 {
-		appendBatch(t, l, batchSpec{padBytes: 300})
+		appendBatch(t, l, batchSpec{PadBytes: 300})
 	}
 	for seed := range uint64(200) {
 		after := openManager(t, Config{FS: mem.Crash(seed), Stepped: true})

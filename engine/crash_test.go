@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,7 +16,6 @@ import (
 	"kserver/engine/internal/commit"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
-	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
@@ -159,12 +156,12 @@ func (w *world) append(tp TopicPartition, spec batchSpec, wait bool) error {
 		return errStopped
 	}
 	model := w.model[tp]
-	stored := spec.build(w.t)
+	stored := spec.Build(w.t)
 	first := l.LogEndOffset()
 	stored.SetBaseOffset(first)
 	stored.SetPartitionLeaderEpoch(7)
 	model.batches[first] = append(model.batches[first], stored) // also if the append fails halfway
-	info, err := l.AppendAsLeader(spec.build(w.t), AppendOptions{LeaderEpoch: 7})
+	info, err := l.AppendAsLeader(spec.Build(w.t), AppendOptions{LeaderEpoch: 7})
 	if err != nil {
 		return fmt.Errorf("%w: append: %w", errStopped, err)
 	}
@@ -183,12 +180,12 @@ func (w *world) append(tp TopicPartition, spec batchSpec, wait bool) error {
 }
 
 func (w *world) value(i int) batchSpec {
-	return batchSpec{records: 1 + i%3, value: fmt.Sprintf("v%d", i), padBytes: w.rand.IntN(200), ts: 1_700_000_000_000 + int64(i)*1000}
+	return batchSpec{Records: 1 + i%3, Value: fmt.Sprintf("v%d", i), PadBytes: w.rand.IntN(200), TS: 1_700_000_000_000 + int64(i)*1000}
 }
 
 func (w *world) idempotent(i int, seq int32) batchSpec {
 	s := w.value(i)
-	s.records, s.pid, s.seq = 2, 42, seq*2
+	s.Records, s.PID, s.Seq = 2, 42, seq*2
 	return s
 }
 
@@ -435,17 +432,17 @@ func (w *world) checkGoesOn(l *Log, last recordbatch.Batch, end int64) error {
 		if err != nil || !info.Duplicate || info.FirstOffset != last.BaseOffset() {
 			return fmt.Errorf("repeated batch at %d: %+v, %v", last.BaseOffset(), info, err)
 		}
-		late := batchSpec{records: 2, pid: 42, seq: last.LastSequence() + 3}
-		if _, err := l.AppendAsLeader(late.build(w.t), o); !errors.Is(err, ErrOutOfOrderSequence) {
+		late := batchSpec{Records: 2, PID: 42, Seq: last.LastSequence() + 3}
+		if _, err := l.AppendAsLeader(late.Build(w.t), o); !errors.Is(err, ErrOutOfOrderSequence) {
 			return fmt.Errorf("late batch: %v", err)
 		}
-		fits := batchSpec{records: 2, pid: 42, seq: last.LastSequence() + 1}
-		if _, err := l.AppendAsLeader(fits.build(w.t), o); err != nil {
+		fits := batchSpec{Records: 2, PID: 42, Seq: last.LastSequence() + 1}
+		if _, err := l.AppendAsLeader(fits.Build(w.t), o); err != nil {
 			return fmt.Errorf("next batch: %w", err)
 		}
 		end += 2
 	}
-	info, err := l.AppendAsLeader(batchSpec{value: "after"}.build(w.t), o)
+	info, err := l.AppendAsLeader(batchSpec{Value: "after"}.Build(w.t), o)
 	if err != nil || info.FirstOffset != end {
 		return fmt.Errorf("append at %d: %+v, %v", end, info, err)
 	}
@@ -519,40 +516,6 @@ func crashEach(newWorld func() *world, seed uint64, point int) (points int, err 
 			return n, nil
 		}
 	}
-}
-
-// stride is the step from one case of a sweep to the next: a crash point, a failing operation, a damaged byte.
-// Seeds that the environment selects run in full, so that the variables in a failure's message repeat it.
-func stride() int {
-	if os.Getenv("KSERVER_CRASH_SEED") != "" || os.Getenv("KSERVER_CRASH_SEEDS") != "" {
-		return 1
-	}
-	return sweep.Pick(17, 1)
-}
-
-// envNumber returns a number from an environment variable, or def if it is not set.
-func envNumber(t testing.TB, name string, def int) int {
-	text := os.Getenv(name)
-	if text == "" {
-		return def
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 {
-		t.Fatalf("%s=%q is no number", name, text)
-	}
-	return n
-}
-
-// seeds returns the seeds for a suite: few of them, unless the environment selects others.
-func seeds(t testing.TB, few int) []uint64 {
-	if one := envNumber(t, "KSERVER_CRASH_SEED", -1); one >= 0 {
-		return []uint64{uint64(one)}
-	}
-	list := make([]uint64, envNumber(t, "KSERVER_CRASH_SEEDS", few))
-	for i := range list {
-		list[i] = uint64(i)
-	}
-	return list
 }
 
 func TestCrashAfterEveryOperation(t *testing.T) {

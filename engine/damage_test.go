@@ -92,11 +92,11 @@ func damageDisk(t testing.TB, clean bool) (mem, old *vfs.Mem) {
 		t.Fatal(err)
 	}
 	l := create(t, m, testTP, testLogConfig())
-	txn := func(seq int32) batchSpec { return batchSpec{records: 2, value: "txn", pid: 9, seq: seq, txn: true} }
+	txn := func(seq int32) batchSpec { return batchSpec{Records: 2, Value: "txn", PID: 9, Seq: seq, Txn: true} }
 	for i := range 30 {
-		spec := batchSpec{records: 2, value: "filled", ts: 1_700_000_000_000 + int64(i)*1000}
+		spec := batchSpec{Records: 2, Value: "filled", TS: 1_700_000_000_000 + int64(i)*1000}
 		if i%3 == 0 {
-			spec.pid, spec.seq = 4, int32(i/3*2)
+			spec.PID, spec.Seq = 4, int32(i/3*2)
 		}
 		epoch := AppendOptions{LeaderEpoch: int32(i / 10 * 2)}
 		switch i {
@@ -105,7 +105,7 @@ func damageDisk(t testing.TB, clean bool) (mem, old *vfs.Mem) {
 		case 28:
 			spec = txn(2)
 		}
-		if _, err := l.AppendAsLeader(spec.build(t), epoch); err != nil {
+		if _, err := l.AppendAsLeader(spec.Build(t), epoch); err != nil {
 			t.Fatal(err)
 		}
 		if i == 8 || i == 29 {
@@ -236,19 +236,19 @@ func logFacts(l *Log) string {
 	fmt.Fprintln(&b, "max", offset, ts, ok, err)
 	aborted, err := l.AbortedTxns(0, l.LogEndOffset())
 	fmt.Fprintln(&b, "aborted", aborted, err)
-	again := batchSpec{records: 2, value: "filled", ts: 1_700_000_000_000 + 27*1000, pid: 4, seq: 18}
+	again := batchSpec{Records: 2, Value: "filled", TS: 1_700_000_000_000 + 27*1000, PID: 4, Seq: 18}
 	if batch, _, err := recordbatch.Next(builtBatch(again)); err == nil {
 		info, err := l.AppendAsLeader(batch, AppendOptions{LeaderEpoch: 4})
 		fmt.Fprintln(&b, "duplicate", info.Duplicate, info.FirstOffset, err)
 	}
-	late := builtBatch(batchSpec{records: 2, pid: 4, seq: 24})
+	late := builtBatch(batchSpec{Records: 2, PID: 4, Seq: 24})
 	_, err = l.AppendAsLeader(late, AppendOptions{LeaderEpoch: 4})
 	fmt.Fprintln(&b, "late", errors.Is(err, ErrOutOfOrderSequence))
 	return b.String()
 }
 
 // builtBatch is batchSpec.build where there is no test to fail.
-func builtBatch(s batchSpec) recordbatch.Batch { return s.build(panicking{}) }
+func builtBatch(s batchSpec) recordbatch.Batch { return s.Build(panicking{}) }
 
 // panicking is a testing.TB for code that must not fail.
 type panicking struct{ testing.TB }
@@ -424,9 +424,9 @@ func TestRotInTheLastBaseOffset(t *testing.T) {
 		for _, bit := range []byte{1, 16} {
 			mem := vfs.NewMem()
 			m := openManager(t, Config{FS: mem, Stepped: true})
-			l, batch := create(t, m, testTP, DefaultLogConfig()), batchSpec{records: 2}.build(t)
+			l, batch := create(t, m, testTP, DefaultLogConfig()), batchSpec{Records: 2}.Build(t)
 			for range 3 {
-				if _, err := l.AppendAsLeader(batchSpec{records: 2}.build(t), AppendOptions{}); err != nil {
+				if _, err := l.AppendAsLeader(batchSpec{Records: 2}.Build(t), AppendOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				m.Step()

@@ -60,7 +60,7 @@ func (w *world) checkOffline(failed []vfs.Op) error {
 			continue
 		}
 		before := model.durable
-		if _, err := l.AppendAsLeader(batchSpec{}.build(w.t), AppendOptions{LeaderEpoch: 7}); !errors.Is(err, ErrStorage) || errors.Is(err, ErrDiskFull) {
+		if _, err := l.AppendAsLeader(batchSpec{}.Build(w.t), AppendOptions{LeaderEpoch: 7}); !errors.Is(err, ErrStorage) || errors.Is(err, ErrDiskFull) {
 			return fmt.Errorf("append in an offline directory: %v", err)
 		}
 		w.m.Step()

@@ -75,7 +75,7 @@ func TestUnsyncedSegmentsCannotStarveTheirCommit(t *testing.T) {
 	}
 	refused := 0
 	for _, l := range logs {
-		if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); err != nil {
+		if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); err != nil {
 			if refused++; !errors.Is(err, ErrStorage) {
 				t.Fatal(err)
 			}
@@ -113,7 +113,7 @@ func TestEveryWriterRespectsTheReserve(t *testing.T) {
 		{metadata, 0},
 	} {
 		for err = nil; err == nil; m.Step() {
-			b := batchSpec{padBytes: batchBytes}.build(t)
+			b := batchSpec{PadBytes: batchBytes}.Build(t)
 			b.SetBaseOffset(c.log.LogEndOffset())
 			_, err = c.log.AppendAsFollower(b, 1)
 		}
@@ -155,7 +155,7 @@ func TestFullDiskMakesRoomForMetadata(t *testing.T) {
 		}
 		clock.Advance(disk.SpaceCheckInterval)
 		m.Step()
-		if _, err := metadata.AppendAsLeader(batchSpec{}.build(t), AppendOptions{Origin: OriginCoordinator}); err != nil {
+		if _, err := metadata.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{Origin: OriginCoordinator}); err != nil {
 			t.Errorf("ballast %v: %v", ballast, err)
 		}
 		if indexed := indexEntries(t, activeSegment(l)) > 0; indexed != ballast {
@@ -239,7 +239,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 	m = openManager(t, cfg)
 	metadata, err := m.CreateMetadataLog(TopicPartition{Topic: "metadata"}, testTID, DefaultLogConfig())
 	must(t, err)
-	_, err = metadata.AppendAsLeader(batchSpec{padBytes: 4000}.build(t), AppendOptions{Origin: OriginCoordinator})
+	_, err = metadata.AppendAsLeader(batchSpec{PadBytes: 4000}.Build(t), AppendOptions{Origin: OriginCoordinator})
 	must(t, err)
 	if got := batches(t, readAll(t, create(t, m, testTP, logCfg), 0)); len(got) != 1000 {
 		t.Errorf("%d batches, want 1000", len(got))
@@ -384,7 +384,7 @@ func TestJournalsShareTheOpenFiles(t *testing.T) {
 // A follower takes what its leader has taken, also if its disk is a little fuller.
 func TestFollowersTakeWhatLeadersTake(t *testing.T) {
 	const reserve = 1 << 20
-	records, marker := batchSpec{}.build(t), txnMarker(t, 7, 0, true, 1)
+	records, marker := batchSpec{}.Build(t), txnMarker(t, 7, 0, true, 1)
 	for _, c := range []struct {
 		free          int64
 		batch         recordbatch.Batch

@@ -50,7 +50,7 @@ func TestFailedSyncIsFinal(t *testing.T) {
 		t.Fatal("the durable end moved")
 	}
 	// The disk would work again now, but the directory stays offline.
-	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) {
+	if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) {
 		t.Fatalf("append got %v", err)
 	}
 	if _, err := l.Read(0, 100, 1, true); !errors.Is(err, ErrStorage) {
@@ -80,7 +80,7 @@ func TestFailedWriteIsFinal(t *testing.T) {
 	_, fault, m, l := faultLog(t)
 	waitDurable(t, l, appendBatch(t, l, batchSpec{}).LastOffset+1)
 	fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "*.log", Err: syscall.EIO, Count: 1, Bytes: 30})
-	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) || errors.Is(err, ErrDiskFull) {
+	if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) || errors.Is(err, ErrDiskFull) {
 		t.Fatalf("append got %v", err)
 	}
 	if l.LogEndOffset() != 1 {
@@ -125,9 +125,9 @@ func TestOtherDirectoriesOutliveAFailedOne(t *testing.T) {
 
 func TestFullDiskRefusesAndRecovers(t *testing.T) {
 	mem, _, m, l := faultLog(t)
-	spec := batchSpec{pid: 9, value: "full", padBytes: 100}
+	spec := batchSpec{PID: 9, Value: "full", PadBytes: 100}
 	appendBatch(t, l, spec)
-	spec.seq = 1
+	spec.Seq = 1
 	waitDurable(t, l, 1)
 	before := readAll(t, l, 0)
 	free, _, err := mem.FreeBytes("/")
@@ -135,9 +135,9 @@ func TestFullDiskRefusesAndRecovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := int64(1<<50) - free
-	for room := int64(0); room < int64(len(spec.build(t))); room += 40 {
+	for room := int64(0); room < int64(len(spec.Build(t))); room += 40 {
 		mem.SetCapacity(used + room)
-		_, err := l.AppendAsLeader(spec.build(t), AppendOptions{LeaderEpoch: 1})
+		_, err := l.AppendAsLeader(spec.Build(t), AppendOptions{LeaderEpoch: 1})
 		if !errors.Is(err, ErrStorage) || !errors.Is(err, ErrDiskFull) {
 			t.Fatalf("room %d: %v", room, err)
 		}
@@ -146,7 +146,7 @@ func TestFullDiskRefusesAndRecovers(t *testing.T) {
 		}
 	}
 	mem.SetCapacity(0)
-	info, err := l.AppendAsLeader(spec.build(t), AppendOptions{LeaderEpoch: 1}) // the same sequence: it is not in the log
+	info, err := l.AppendAsLeader(spec.Build(t), AppendOptions{LeaderEpoch: 1}) // the same sequence: it is not in the log
 	if err != nil || info.Duplicate || info.FirstOffset != 1 {
 		t.Fatalf("%+v, %v", info, err)
 	}
@@ -163,7 +163,7 @@ func TestPartialAppendStaysRemoved(t *testing.T) {
 	waitDurable(t, l, appendBatch(t, l, batchSpec{}).LastOffset+1)
 	free, _, _ := mem.FreeBytes("/")
 	mem.SetCapacity(int64(1<<50) - free + 7)
-	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
+	if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
 		t.Fatal(err)
 	}
 	mem.SetCapacity(0)
@@ -187,20 +187,20 @@ func TestFullDiskDuringRoll(t *testing.T) {
 	mem, _, m, l := faultLog(t)
 	n := int64(0)
 	for ; len(l.Segments()) < 3; n++ {
-		waitDurable(t, l, appendBatch(t, l, batchSpec{padBytes: 150}).LastOffset+1)
+		waitDurable(t, l, appendBatch(t, l, batchSpec{PadBytes: 150}).LastOffset+1)
 	}
 	free, _, _ := mem.FreeBytes("/")
 	mem.SetCapacity(int64(1<<50) - free + 1) // space for a file, but not for its first byte
 	refused := 0
 	for range 10 {
-		if _, err := l.AppendAsLeader(batchSpec{padBytes: 150}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
+		if _, err := l.AppendAsLeader(batchSpec{PadBytes: 150}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
 			t.Fatal(err)
 		}
 		refused++
 	}
 	mem.SetCapacity(0)
 	for ; len(l.Segments()) < 5; n++ {
-		waitDurable(t, l, appendBatch(t, l, batchSpec{padBytes: 150}).LastOffset+1)
+		waitDurable(t, l, appendBatch(t, l, batchSpec{PadBytes: 150}).LastOffset+1)
 	}
 	if got := batches(t, readAll(t, l, 0)); int64(len(got)) != n {
 		t.Fatalf("%d batches, want %d", len(got), n)
@@ -216,14 +216,14 @@ func TestReserveKeepsCoordinatorsGoing(t *testing.T) {
 	m := openManager(t, Config{FS: mem, DiskReserveBytes: 200_000, InternalTopic: func(topic string) bool { return topic == "offsets" }})
 	offsets := create(t, m, TopicPartition{Topic: "offsets"}, testLogConfig())
 	l := create(t, m, testTP, testLogConfig())
-	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
+	if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
 		t.Fatalf("client got %v", err)
 	}
-	if _, err := offsets.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1, Origin: OriginCoordinator}); err != nil {
+	if _, err := offsets.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1, Origin: OriginCoordinator}); err != nil {
 		t.Fatalf("coordinator got %v", err)
 	}
 	mem.SetCapacity(1_000_000)
-	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); err != nil {
+	if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); err != nil {
 		t.Fatalf("with space again: %v", err)
 	}
 	if err := m.Close(); err != nil {
@@ -238,11 +238,11 @@ func filledLog(t *testing.T, clean bool) (*vfs.Mem, []byte) {
 	m := openManager(t, Config{FS: mem})
 	l := create(t, m, testTP, testLogConfig())
 	for i := range 30 {
-		spec := batchSpec{records: 2, value: "filled"}
+		spec := batchSpec{Records: 2, Value: "filled"}
 		if i%3 == 0 {
-			spec.pid, spec.seq = 4, int32(i/3*2)
+			spec.PID, spec.Seq = 4, int32(i/3*2)
 		}
-		info, err := l.AppendAsLeader(spec.build(t), AppendOptions{LeaderEpoch: int32(i / 10)})
+		info, err := l.AppendAsLeader(spec.Build(t), AppendOptions{LeaderEpoch: int32(i / 10)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -357,7 +357,7 @@ func checkDamaged(t *testing.T, original *vfs.Mem, path, name string, want []byt
 	if offset, _, _, ok, err := l.OffsetForTimestamp(1_700_000_000_000, 60); err != nil || !ok || offset != 0 {
 		t.Errorf("%s %s: by time: %d, %v, %v", path, name, offset, ok, err)
 	}
-	dup, err := l.AppendAsLeader(batchSpec{records: 2, pid: 4, seq: 18, value: "filled"}.build(t), AppendOptions{LeaderEpoch: 3})
+	dup, err := l.AppendAsLeader(batchSpec{Records: 2, PID: 4, Seq: 18, Value: "filled"}.Build(t), AppendOptions{LeaderEpoch: 3})
 	if err != nil || !dup.Duplicate || dup.FirstOffset != 54 {
 		t.Errorf("%s %s: duplicate: %+v, %v", path, name, dup, err)
 	}
@@ -401,7 +401,7 @@ func TestTornTailIsCutAndKeptAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	size, _ := f.Size()
-	torn := batchSpec{value: "torn"}.build(t)
+	torn := batchSpec{Value: "torn"}.Build(t)
 	torn.SetBaseOffset(60)
 	if _, err := f.WriteAt(torn[:len(torn)-5], size); err != nil {
 		t.Fatal(err)
@@ -428,7 +428,7 @@ func TestDiskFilledByOthersIsReported(t *testing.T) {
 	m := openManager(t, Config{FS: mem, DiskReserveBytes: 200_000})
 	l := create(t, m, testTP, testLogConfig())
 	mem.SetCapacity(1)
-	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) || !m.Dirs()[0].Full {
+	if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) || !m.Dirs()[0].Full {
 		t.Errorf("the append returns %v, and the directory is %+v", err, m.Dirs()[0])
 	}
 	mem.SetCapacity(1_000_000)

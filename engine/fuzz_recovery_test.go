@@ -32,15 +32,15 @@ var intactDisk = sync.OnceValue(func() *damagedDisk {
 	l := create(tb, m, testTP, testLogConfig())
 	write := func(from, to int) {
 		for i := from; i < to; i++ {
-			spec := batchSpec{records: 1 + i%3, value: string(rune('a' + i)), ts: int64(1_700_000_000_000 + 1000*i), padBytes: 40 * (i % 4)}
+			spec := batchSpec{Records: 1 + i%3, Value: string(rune('a' + i)), TS: int64(1_700_000_000_000 + 1000*i), PadBytes: 40 * (i % 4)}
 			if i%3 == 1 {
-				spec.pid, spec.seq, spec.txn = int64(1+i%2), 0, i > 12
-				spec.epoch = int16(i)
+				spec.PID, spec.Seq, spec.Txn = int64(1+i%2), 0, i > 12
+				spec.Epoch = int16(i)
 			}
 			if i%5 == 4 {
-				spec.codec = recordbatch.CodecLZ4
+				spec.Codec = recordbatch.CodecLZ4
 			}
-			if _, err := l.AppendAsLeader(spec.build(tb), AppendOptions{LeaderEpoch: int32(i / 4)}); err != nil {
+			if _, err := l.AppendAsLeader(spec.Build(tb), AppendOptions{LeaderEpoch: int32(i / 4)}); err != nil {
 				panic(err)
 			}
 		}
@@ -215,7 +215,7 @@ func useDamaged(t *testing.T, m *LogManager, name string, clean bool, d *damaged
 			t.Fatalf("%s: by time: %v", name, err)
 		}
 	}
-	info, err := l.AppendAsLeader(batchSpec{value: "after", ts: 1_700_000_100_000}.build(t), AppendOptions{LeaderEpoch: 9})
+	info, err := l.AppendAsLeader(batchSpec{Value: "after", TS: 1_700_000_100_000}.Build(t), AppendOptions{LeaderEpoch: 9})
 	if err != nil {
 		if !segment {
 			t.Errorf("%s: append: %v", name, err)

@@ -89,7 +89,7 @@ func (h *hungDir) do(f func()) {
 }
 
 func (h *hungDir) write(l *Log) (offset int64) {
-	info := appendBatch(h.t, l, batchSpec{ts: 1})
+	info := appendBatch(h.t, l, batchSpec{TS: 1})
 	waitDurable(h.t, l, info.LastOffset+1)
 	return info.FirstOffset
 }
@@ -219,20 +219,20 @@ func TestDeletionIsRetriedWithoutSpace(t *testing.T) {
 			m.Step()
 		}
 	}
-	appendBatch(t, create(t, m, tp, DefaultLogConfig()), batchSpec{ts: 1})
+	appendBatch(t, create(t, m, tp, DefaultLogConfig()), batchSpec{TS: 1})
 	fsys.AddRule(vfs.Rule{Op: vfs.OpRename, Err: syscall.ENOSPC})
 	if err := m.Delete(tp); err != nil {
 		t.Fatal(err)
 	}
 	next := create(t, m, tp, DefaultLogConfig())
 	pass()
-	if _, err := next.AppendAsLeader(batchSpec{ts: 1}.build(t), AppendOptions{}); !errors.Is(err, ErrStorage) {
+	if _, err := next.AppendAsLeader(batchSpec{TS: 1}.Build(t), AppendOptions{}); !errors.Is(err, ErrStorage) {
 		t.Errorf("an append while the old log has the name: %v", err)
 	}
 	fsys.ClearRules()
 	fsys.AddRule(vfs.Rule{Glob: "*-delete", Op: vfs.OpRemove, Count: 1, Err: syscall.ENOSPC})
 	pass()
-	if info := appendBatch(t, next, batchSpec{ts: 1}); info.FirstOffset != 0 {
+	if info := appendBatch(t, next, batchSpec{TS: 1}); info.FirstOffset != 0 {
 		t.Errorf("the new log begins at %d", info.FirstOffset)
 	}
 	entries, _ := fsys.List("/d")

@@ -14,8 +14,8 @@ func journalInOneSegment(t *testing.T, cfg Config) (*LogManager, []*Log) {
 	m, logs := journaledLogsOf(t, cfg, 2, 0)
 	withLargeSegments(logs)
 	for range 8 {
-		appendBatch(t, logs[0], batchSpec{value: "acknowledged"})
-		appendBatch(t, logs[1], batchSpec{value: "acknowledged"})
+		appendBatch(t, logs[0], batchSpec{Value: "acknowledged"})
+		appendBatch(t, logs[1], batchSpec{Value: "acknowledged"})
 		m.Step()
 	}
 	return m, logs
@@ -51,7 +51,7 @@ func TestDamagedAnchorBlock(t *testing.T) {
 	m, logs := journalInOneSegment(t, journalConfig(mem))
 	must(t, m.Checkpoint())
 	must(t, logs[0].TruncateTo(4))
-	appendBatch(t, logs[0], batchSpec{value: "new", padBytes: 600 << 10})
+	appendBatch(t, logs[0], batchSpec{Value: "new", PadBytes: 600 << 10})
 	m.Step()
 	for block := range 2 {
 		disk, path := mem.Crash(0), "/data/"+journal.DirName+"/anchor"

@@ -78,7 +78,7 @@ func (d *slowDevice) beginRounds(t testing.TB, logs []*Log, n int) {
 	d.holds = true
 	for range n {
 		for _, l := range logs {
-			appendBatch(t, l, batchSpec{value: "overlapped"})
+			appendBatch(t, l, batchSpec{Value: "overlapped"})
 		}
 		before := len(d.held)
 		if dirOf(logs[0]).Committer.Turn(); len(d.held) == before {
@@ -171,7 +171,7 @@ func TestSlowDeviceOverlapsFrames(t *testing.T) {
 	for _, l := range logs {
 		writers.Go(func() {
 			for i := 0; overlaps.Load() < 100 && i < 2000 && !t.Failed(); i++ {
-				appendBatch(t, l, batchSpec{value: fmt.Sprint(i)})
+				appendBatch(t, l, batchSpec{Value: fmt.Sprint(i)})
 				if i%2 == 0 {
 					if err := l.WaitDurable(t.Context(), l.LogEndOffset()); err != nil {
 						t.Error(err)
@@ -205,7 +205,7 @@ func TestLargeRoundsStayInTheJournal(t *testing.T) {
 	withLargeSegments(logs)
 	for range 10 {
 		for _, l := range logs {
-			appendBatch(t, l, batchSpec{padBytes: 2 << 10})
+			appendBatch(t, l, batchSpec{PadBytes: 2 << 10})
 		}
 		before := m.Dirs()[0].Commits
 		m.dirs[0].Committer.Turn() // without the keeper

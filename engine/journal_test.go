@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
+	"time"
 
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
@@ -37,7 +39,7 @@ func journaledLogsOf(t testing.TB, cfg Config, n, rounds int) (*LogManager, []*L
 	}
 	for r := range rounds {
 		for i, l := range logs {
-			appendBatch(t, l, batchSpec{value: fmt.Sprint(r, "-", i), padBytes: 40})
+			appendBatch(t, l, batchSpec{Value: fmt.Sprint(r, "-", i), PadBytes: 40})
 		}
 		m.Step()
 	}
@@ -105,7 +107,7 @@ func TestJournalProvesEarlierBytesDurable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, l := range logs {
-		appendBatch(t, l, batchSpec{value: "more"})
+		appendBatch(t, l, batchSpec{Value: "more"})
 	}
 	m.Step()
 	for name, hurt := range map[string]func(b []byte) []byte{
@@ -392,7 +394,7 @@ func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 3, 2)
 	fresh := create(t, m, TopicPartition{Topic: "j", Partition: 3}, testLogConfig()) // not even its name is synced
-	appendBatch(t, fresh, batchSpec{value: "first"})
+	appendBatch(t, fresh, batchSpec{Value: "first"})
 	m.Step()
 	before := m.Dirs()[0].Commits
 	for _, l := range append(logs, fresh) {
@@ -409,7 +411,7 @@ func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
 	if err := m.dirs[0].Committer.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	appendBatch(t, logs[0], batchSpec{value: "its frame tells that those before are not needed"})
+	appendBatch(t, logs[0], batchSpec{Value: "its frame tells that those before are not needed"})
 	m.Step()
 	after := openManager(t, Config{FS: mem.Crash(0), Stepped: true})
 	for _, l := range append(logs, fresh) {
@@ -419,5 +421,60 @@ func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
 	}
 	if err := errors.Join(m.Close(), after.Close()); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestErasedRecordsLeaveTheJournal(t *testing.T) {
+	mem, now, cfg := vfs.NewMem(), newManualClock(), journalConfig(nil)
+	cfg.FS, cfg.Clock = mem, now
+	m, _ := journaledLogsOf(t, cfg, 2, 2)
+	defer m.Close()
+	topic := compactedConfig()
+	topic.MaxCompactionLagMs = 1000
+	l := create(t, m, testTP, topic)
+	journaled := func() bool {
+		m.Step()
+		files, _ := mem.List("/data/" + journal.DirName)
+		return slices.ContainsFunc(files, func(f vfs.Entry) bool {
+			b, _ := vfs.ReadFile(mem, "/data/"+journal.DirName+"/"+f.Name, 1<<20)
+			return bytes.Contains(b, []byte("secret"))
+		})
+	}
+	const renewalInterval = time.Hour
+	for _, wait := range []time.Duration{0, renewalInterval} {
+		for _, value := range []string{"first", "secret", "last"} {
+			appendKeyed(t, l, one("k", value))
+			m.Step()
+		}
+		if settle(t, l); !journaled() {
+			t.Fatal("the record is not in the journal")
+		}
+		now.Advance(time.Minute)
+		if compactNow(t, m); wait > 0 && !journaled() {
+			t.Error("the journal is renewed twice in a minute")
+		}
+		if now.Advance(wait); journaled() {
+			t.Errorf("the record is still in the journal after %v", wait)
+		}
+	}
+}
+
+// Rounds go on using the journal while it is renewed: a sync for each of their logs would take seconds.
+func TestRenewalKeepsTheJournalInUse(t *testing.T) {
+	fsys := &watchedFS{FS: vfs.NewMem()}
+	m, logs := manyJournaledLogs(t, fsys, 100, 1)
+	c := m.dirs[0].Committer
+	before := c.Stats().Files
+	round := func() {
+		for _, l := range logs[:50] {
+			appendBatch(t, l, batchSpec{})
+		}
+		c.Turn()
+	}
+	fsys.once(vfs.OpSync, "j-99/"+ondisk.OffsetFileName(0)+".log", round)
+	c.Renew()
+	m.Step()
+	if round(); logs[0].DurableEndOffset() != 4 || c.Stats().Files != before+2 {
+		t.Errorf("durable up to %d, after %d syncs in two rounds", logs[0].DurableEndOffset(), c.Stats().Files-before)
 	}
 }

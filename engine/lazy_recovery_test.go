@@ -141,7 +141,7 @@ func killedLogs(t testing.TB, n int) *vfs.Mem {
 	for i := range n {
 		l := create(t, m, TopicPartition{Topic: "k", Partition: int32(i)}, testLogConfig())
 		for range 5 {
-			appendBatch(t, l, batchSpec{value: fmt.Sprint(i), padBytes: 300})
+			appendBatch(t, l, batchSpec{Value: fmt.Sprint(i), PadBytes: 300})
 		}
 	}
 	m.Step()
@@ -230,7 +230,7 @@ func TestRecoveryLeavesUnchangedLogsAlone(t *testing.T) {
 	for i := range 8 {
 		l := create(t, m, TopicPartition{Topic: "k", Partition: int32(i)}, testLogConfig())
 		for n := range 20 {
-			appendBatch(t, l, batchSpec{value: fmt.Sprint(i), padBytes: 300, ts: 1_700_000_000_000 + int64(n)})
+			appendBatch(t, l, batchSpec{Value: fmt.Sprint(i), PadBytes: 300, TS: 1_700_000_000_000 + int64(n)})
 		}
 		m.Step()
 	}
@@ -240,7 +240,7 @@ func TestRecoveryLeavesUnchangedLogsAlone(t *testing.T) {
 	m = openManager(t, Config{FS: mem, Stepped: true})
 	l, _ := m.Log(used)
 	l.SetConfig(testLogConfig())
-	appendBatch(t, l, batchSpec{value: "more"})
+	appendBatch(t, l, batchSpec{Value: "more"})
 	m.Step()
 	killed := mem.Kill()
 	if err := m.Close(); err != nil {
@@ -396,7 +396,7 @@ func TestRecoveryKnowsTheLastBatchesOfAProducer(t *testing.T) {
 		l := create(t, m, testTP, DefaultLogConfig())
 		sent := make([]AppendInfo, 5)
 		for i := range sent {
-			sent[i] = appendBatch(t, l, batchSpec{records: 2, pid: 42, seq: int32(2 * i)})
+			sent[i] = appendBatch(t, l, batchSpec{Records: 2, PID: 42, Seq: int32(2 * i)})
 		}
 		m.Step()
 		killed := mem.Kill()
@@ -421,7 +421,7 @@ func TestRecoveryKnowsTheLastBatchesOfAProducer(t *testing.T) {
 		}
 		l, _ = m.Log(testTP)
 		for i, want := range sent {
-			info, err := l.AppendAsLeader(batchSpec{records: 2, pid: 42, seq: int32(2 * i)}.build(t), AppendOptions{LeaderEpoch: 7})
+			info, err := l.AppendAsLeader(batchSpec{Records: 2, PID: 42, Seq: int32(2 * i)}.Build(t), AppendOptions{LeaderEpoch: 7})
 			if err != nil || !info.Duplicate || info.FirstOffset != want.FirstOffset {
 				t.Errorf("background %v: batch %d: %+v, %v", background, i, info, err)
 			}
@@ -439,7 +439,7 @@ func TestFirstUseVoidsWhatTheBackgroundWrote(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	l := create(t, m, testTP, testLogConfig())
-	first := appendBatch(t, l, batchSpec{pid: 7, txn: true}).FirstOffset
+	first := appendBatch(t, l, batchSpec{PID: 7, Txn: true}).FirstOffset
 	marker := appendMarker(t, l, txnMarker(t, 7, 0, false, 1)).FirstOffset
 	create(t, m, TopicPartition{Topic: "u"}, testLogConfig())
 	m.Step()

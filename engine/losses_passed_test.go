@@ -16,12 +16,6 @@ func openTwoDirs(t *testing.T, disk vfs.FS) *LogManager {
 	return openManager(t, Config{FS: disk, Stepped: true, Dirs: []string{"/a", "/b"}})
 }
 
-func cachedConfig() LogConfig {
-	cfg := testLogConfig()
-	cfg.FlushMessages = 1000
-	return cfg
-}
-
 // registeredRun returns the disks that a run in broker epoch 5 leaves. After the crash, testTP has a torn tail in /a.
 func registeredRun(t *testing.T) (stopped, crashed *vfs.Mem) {
 	stopped = vfs.NewMem()

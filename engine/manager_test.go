@@ -105,7 +105,7 @@ func TestReopenServesTheOthers(t *testing.T) {
 	m := openManager(t, Config{FS: mem})
 	other := TopicPartition{Topic: "other", Partition: 0}
 	for _, tp := range []TopicPartition{testTP, other} {
-		appendBatch(t, create(t, m, tp, testLogConfig()), batchSpec{value: "kept"})
+		appendBatch(t, create(t, m, tp, testLogConfig()), batchSpec{Value: "kept"})
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestLogWithoutSettingsKeepsItsRecords(t *testing.T) {
 	m := openManager(t, Config{FS: mem, Stepped: true, Clock: clock})
 	l := create(t, m, testTP, testLogConfig())
 	for range 30 {
-		appendBatch(t, l, batchSpec{records: 2})
+		appendBatch(t, l, batchSpec{Records: 2})
 	}
 	m.Step()
 	l.UpdateHighWatermark(l.DurableEndOffset())
@@ -163,7 +163,7 @@ func TestDeleteKeepsRangesReadable(t *testing.T) {
 		m := openManager(t, cfg)
 		l := create(t, m, testTP, testLogConfig())
 		for range 20 {
-			appendBatch(t, l, batchSpec{value: "kept", padBytes: 100})
+			appendBatch(t, l, batchSpec{Value: "kept", PadBytes: 100})
 		}
 		waitDurable(t, l, 20)
 		info, err := l.Read(0, 1<<20, 20, true)
@@ -183,11 +183,11 @@ func TestDeleteKeepsRangesReadable(t *testing.T) {
 		if _, err := l.Read(0, 100, 20, true); !errors.Is(err, ErrLogClosed) {
 			t.Fatalf("read after delete: %v", err)
 		}
-		if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{}); !errors.Is(err, ErrLogClosed) {
+		if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{}); !errors.Is(err, ErrLogClosed) {
 			t.Fatalf("append after delete: %v", err)
 		}
 		again := create(t, m, testTP, testLogConfig())
-		waitDurable(t, again, appendBatch(t, again, batchSpec{value: "new"}).LastOffset+1)
+		waitDurable(t, again, appendBatch(t, again, batchSpec{Value: "new"}).LastOffset+1)
 		if got, err := readRange(info.Range); err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("range after delete: %v", err)
 		}
@@ -238,7 +238,7 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 	const logs = 60
 	for i := range logs {
 		l := create(t, m, TopicPartition{Topic: "many", Partition: int32(i)}, testLogConfig())
-		waitDurable(t, l, appendBatch(t, l, batchSpec{value: fmt.Sprint(i)}).LastOffset+1)
+		waitDurable(t, l, appendBatch(t, l, batchSpec{Value: fmt.Sprint(i)}).LastOffset+1)
 	}
 	// A segment that is durable only in the commit journal keeps its descriptor until the next flush, and
 	// other descriptors are closed when a new one is opened. So check the count after both.
@@ -282,7 +282,7 @@ func TestUncleanRestartOnDisk(t *testing.T) {
 	for i := range 20 {
 		l := create(t, m, TopicPartition{Topic: "u", Partition: int32(i)}, testLogConfig())
 		for j := range 1 + i*3 {
-			appendBatch(t, l, batchSpec{value: fmt.Sprint(i, j), padBytes: 50})
+			appendBatch(t, l, batchSpec{Value: fmt.Sprint(i, j), PadBytes: 50})
 		}
 		waitDurable(t, l, l.LogEndOffset())
 		want[l.TopicPartition()] = readAll(t, l, 0)
@@ -314,15 +314,15 @@ func TestTransactionsHoldTheLastStableOffset(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem})
 	l := create(t, m, testTP, testLogConfig())
-	appendBatch(t, l, batchSpec{records: 2})
-	appendBatch(t, l, batchSpec{records: 2, pid: 8, txn: true})
-	appendBatch(t, l, batchSpec{records: 2})
+	appendBatch(t, l, batchSpec{Records: 2})
+	appendBatch(t, l, batchSpec{Records: 2, PID: 8, Txn: true})
+	appendBatch(t, l, batchSpec{Records: 2})
 	waitDurable(t, l, 6)
 	l.UpdateHighWatermark(6)
 	if got := l.LastStableOffset(); got != 2 {
 		t.Fatalf("stable offset %d with an open transaction at 2", got)
 	}
-	if _, err := l.AppendAsLeader(batchSpec{pid: 8, seq: 2}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrInvalidTxnState) {
+	if _, err := l.AppendAsLeader(batchSpec{PID: 8, Seq: 2}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrInvalidTxnState) {
 		t.Fatal(err)
 	}
 	marker := markerBatch(t, 8, 0, true, 3)
@@ -340,7 +340,7 @@ func TestTransactionsHoldTheLastStableOffset(t *testing.T) {
 	if _, err := l.AppendAsLeader(old, AppendOptions{LeaderEpoch: 1, Origin: OriginCoordinator}); !errors.Is(err, ErrTransactionCoordinatorFenced) {
 		t.Fatal(err)
 	}
-	appendBatch(t, l, batchSpec{records: 2, pid: 8, seq: 2, txn: true})
+	appendBatch(t, l, batchSpec{Records: 2, PID: 8, Seq: 2, Txn: true})
 	waitDurable(t, l, 9)
 	after := mem.Crash(0)
 	if err := m.Close(); err != nil {
@@ -358,37 +358,19 @@ func TestTransactionsHoldTheLastStableOffset(t *testing.T) {
 	}
 }
 
-func markerBatch(t *testing.T, pid int64, epoch int16, commit bool, coordinatorEpoch int32) recordbatch.Batch {
-	t.Helper()
-	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{
-		Producer:      &recordbatch.Producer{ID: pid, Epoch: epoch, BaseSequence: recordbatch.NoSequence},
-		Transactional: true, Control: true,
-	})
-	kind := byte(0)
-	if commit {
-		kind = 1
-	}
-	b.Append(1_700_000_000_000, []byte{0, 0, 0, kind}, []byte{0, 0, 0, 0, 0, byte(coordinatorEpoch)})
-	batch, err := b.Build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return append(recordbatch.Batch(nil), batch...)
-}
-
 func TestProducersExpire(t *testing.T) {
 	clock := newManualClock()
 	m := openManager(t, Config{FS: vfs.NewMem(), Clock: clock})
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
-	appendBatch(t, l, batchSpec{pid: 1, seq: 0})
-	appendBatch(t, l, batchSpec{pid: 2, seq: 0, txn: true})
+	appendBatch(t, l, batchSpec{PID: 1, Seq: 0})
+	appendBatch(t, l, batchSpec{PID: 2, Seq: 0, Txn: true})
 	clock.Advance(25 * time.Hour)
 	m.dirs[0].expireProducers()
 	if p := l.Producers(); len(p) != 1 || p[0].ProducerID != 2 {
 		t.Fatalf("%+v", p)
 	}
-	appendBatch(t, l, batchSpec{pid: 1, seq: 77, ts: clock.Now().UnixMilli()}) // unknown again: any sequence
+	appendBatch(t, l, batchSpec{PID: 1, Seq: 77, TS: clock.Now().UnixMilli()}) // unknown again: any sequence
 }
 
 // A backfill has old timestamps, and a wrong clock has future ones. Neither decides how long a retry is recognized.
@@ -402,8 +384,8 @@ func TestProducersExpireByTheBrokersTime(t *testing.T) {
 			cfg := testLogConfig()
 			cfg.RetentionMs = -1
 			l := create(t, m, testTP, cfg)
-			appendBatch(t, l, batchSpec{pid: 1, ts: clock.Now().Add(-48 * time.Hour).UnixMilli()})
-			appendBatch(t, l, batchSpec{pid: 2, ts: clock.Now().Add(50 * time.Minute).UnixMilli()})
+			appendBatch(t, l, batchSpec{PID: 1, TS: clock.Now().Add(-48 * time.Hour).UnixMilli()})
+			appendBatch(t, l, batchSpec{PID: 2, TS: clock.Now().Add(50 * time.Minute).UnixMilli()})
 			last := appendBatch(t, l, batchSpec{})
 			switch event {
 			case "truncation":
@@ -591,7 +573,7 @@ func TestAppendsFromManyGoroutines(t *testing.T) {
 		wg.Go(func() {
 			for i := range 60 {
 				l := logs[i%len(logs)]
-				info, err := l.AppendAsLeader(batchSpec{records: 2}.build(t), AppendOptions{})
+				info, err := l.AppendAsLeader(batchSpec{Records: 2}.Build(t), AppendOptions{})
 				if err == nil {
 					err = l.WaitDurable(context.Background(), info.LastOffset+1)
 				}
@@ -629,7 +611,7 @@ func TestSteadyAppendAllocatesNothing(t *testing.T) {
 	cfg := DefaultLogConfig()
 	cfg.FlushMessages = 1 << 40
 	l := create(t, m, testTP, cfg)
-	batch := batchSpec{records: 10, padBytes: 50}.build(t)
+	batch := batchSpec{Records: 10, PadBytes: 50}.Build(t)
 	buf := make([]byte, len(batch))
 	n := testing.AllocsPerRun(2000, func() {
 		copy(buf, batch)
@@ -666,7 +648,7 @@ func TestNothingIsDeletedWhileTheManagerCloses(t *testing.T) {
 	hook := &dirSyncHook{FS: vfs.NewMem(), dir: "/data/" + testTP.String()}
 	m := openManager(t, Config{FS: hook, Stepped: true})
 	l := create(t, m, testTP, testLogConfig())
-	appendBatch(t, l, batchSpec{pid: 3})
+	appendBatch(t, l, batchSpec{PID: 3})
 	m.Step()
 	asked := false
 	hook.f = func() {

@@ -29,7 +29,7 @@ func TestMemoryPerLog(t *testing.T) {
 	for i := range logs {
 		l := create(t, m, TopicPartition{Topic: "m", Partition: int32(i)}, cfg)
 		for n := range int32(6) {
-			appendBatch(t, l, batchSpec{pid: 4, seq: n, padBytes: 500})
+			appendBatch(t, l, batchSpec{PID: 4, Seq: n, PadBytes: 500})
 		}
 		if n := len(segmentsOf(l)); n != 3 {
 			t.Fatalf("%d segments", n)

@@ -43,7 +43,7 @@ func TestMissingDirectoryOfAPartition(t *testing.T) {
 		if err := l.Err(); !errors.Is(err, ErrStorage) || !strings.Contains(err.Error(), "/data/t-0 is missing") {
 			t.Errorf("the log says %v", err)
 		}
-		if info, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) {
+		if info, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) {
 			t.Errorf("offset %d was given out a second time: %v", info.FirstOffset, err)
 		}
 		if _, err := m.Create(testTP, testTID, testLogConfig()); !errors.Is(err, ErrStorage) {
@@ -276,4 +276,36 @@ func TestEmptyMetadataLogIsDurable(t *testing.T) {
 	dead := vfs.NewFault(mem.Crash(0), vfs.Rule{Glob: "/b", Err: syscall.EIO})
 	_, err = openManager(t, Config{FS: dead, Dirs: dirs, Stepped: true}).CreateMetadataLog(testTP, testTID, testLogConfig())
 	must(t, err)
+}
+
+// A topic is deleted and created again while its first directory is offline. Later that directory is back.
+func TestPartitionInTwoDirectories(t *testing.T) {
+	for _, current := range [][16]byte{testTID, {9}} {
+		cfg := Config{FS: vfs.NewMem(), Dirs: moveDirs, Stepped: true}
+		m := openManager(t, cfg)
+		l := create(t, m, testTP, testLogConfig())
+		appendBatch(t, l, batchSpec{})
+		m.Step()
+		_ = dirOf(l).Fail(syscall.EIO)
+		must(t, m.Delete(testTP))
+		l, err := m.Create(testTP, [16]byte{9}, testLogConfig())
+		must(t, err)
+		appendBatch(t, l, batchSpec{Records: 5})
+		settle(t, l)
+		must(t, l.SetLogStartOffset(3))
+		must(t, m.Close())
+		for range 2 {
+			m = openManager(t, cfg)
+			m.Step()
+			must(t, m.Checkpoint())
+			must(t, m.ResolveDuplicates(func(_ string, id [16]byte) bool { return id == current }, nil))
+			l, err = m.Reopen(testTP, current, testLogConfig())
+			must(t, err)
+			want := map[[16]byte][2]int64{testTID: {0, 1}, {9}: {3, 5}}[current]
+			if got := [2]int64{l.LogStartOffset(), l.LogEndOffset()}; got != want {
+				t.Errorf("topic id %x: the log is %v, want %v", current, got, want)
+			}
+			must(t, m.Close())
+		}
+	}
 }

@@ -124,10 +124,10 @@ func (w *walk) batch(p *modelPartition, offset int64) recordbatch.Batch {
 		if r.superseded {
 			key = "shared"
 		}
-		k.records, pad = append(k.records, kv{key: key, value: r.value + " " + strings.Repeat("x", pad)}), 0
+		k.Records, pad = append(k.Records, kv{Key: key, Value: r.value + " " + strings.Repeat("x", pad)}), 0
 		p.records = append(p.records, r)
 	}
-	b := k.build(w.t)
+	b := k.Build(w.t)
 	b.SetBaseOffset(offset)
 	b.SetPartitionLeaderEpoch(p.epoch)
 	w.note("  batch %d-%d of %d bytes", offset, b.LastOffset(), len(b))

@@ -70,7 +70,7 @@ func (x *moveFixture) must(err error) {
 
 func (x *moveFixture) append(n int) {
 	for range n {
-		appendBatch(x, x.l, batchSpec{pid: 7, seq: x.seq, padBytes: 100, ts: 1_700_000_000_000 + int64(x.seq)})
+		appendBatch(x, x.l, batchSpec{PID: 7, Seq: x.seq, PadBytes: 100, TS: 1_700_000_000_000 + int64(x.seq)})
 		x.seq++
 	}
 	waitDurable(x, x.l, x.l.LogEndOffset())
@@ -79,13 +79,6 @@ func (x *moveFixture) append(n int) {
 
 // run lets d of virtual time pass.
 func (x *moveFixture) run(d time.Duration) { runFor(x.m, x.clock, d) }
-
-func runFor(m *LogManager, clock *manualClock, d time.Duration) {
-	for m.Step(); d > 0; d -= 100 * time.Millisecond {
-		clock.Advance(100 * time.Millisecond)
-		m.Step()
-	}
-}
 
 // partitionDirsOf lists the directories of testTP in all of moveDirs, without their ids.
 func partitionDirsOf(fsys vfs.FS) (names []string) {
@@ -126,7 +119,7 @@ func TestMoveKeepsTheLogInUse(t *testing.T) {
 		t.Fatalf("a range from before the move: %v", err)
 	}
 	pinned.Range.Release()
-	if info := appendBatch(t, x.l, batchSpec{pid: 7, seq: 26, padBytes: 100}); !info.Duplicate || info.FirstOffset != 26 {
+	if info := appendBatch(t, x.l, batchSpec{PID: 7, Seq: 26, PadBytes: 100}); !info.Duplicate || info.FirstOffset != 26 {
 		t.Fatalf("a retry after the move: %+v", info)
 	}
 	if s := x.m.MoveStats(); s != (MoveStats{Completed: 1, Bytes: size}) {
@@ -308,7 +301,7 @@ func TestMoveOfACompactedLog(t *testing.T) {
 	x.l.SetConfig(compactedConfig())
 	put := func() {
 		for i := range 60 {
-			_, err := x.l.AppendAsLeader(one(fmt.Sprint("k", i%40), "value").build(t), AppendOptions{LeaderEpoch: 1})
+			_, err := x.l.AppendAsLeader(one(fmt.Sprint("k", i%40), "value").Build(t), AppendOptions{LeaderEpoch: 1})
 			x.must(err)
 		}
 		x.append(0)
@@ -415,12 +408,12 @@ func (c *moveCrash) append(b []byte, origin Origin) error {
 
 // put appends to the log, and lets the move run before the append is committed.
 func (c *moveCrash) put() error {
-	if err := c.append(batchSpec{pid: 7, seq: c.seq, padBytes: 150}.build(c.t), OriginClient); err != nil {
+	if err := c.append(batchSpec{PID: 7, Seq: c.seq, PadBytes: 150}.Build(c.t), OriginClient); err != nil {
 		return err
 	}
 	if pid := int64(100 + c.seq); c.seq%5 == 0 {
 		c.aborted = append(c.aborted, c.l.LogEndOffset()+1)
-		if err := c.append(batchSpec{pid: pid, txn: true}.build(c.t), OriginClient); err != nil {
+		if err := c.append(batchSpec{PID: pid, Txn: true}.Build(c.t), OriginClient); err != nil {
 			return err
 		}
 		if err := c.append(txnMarker(c.t, pid, 0, false, 1_700_000_000_000), OriginCoordinator); err != nil {
@@ -539,7 +532,7 @@ func (c *moveCrash) startWithout(mem *vfs.Mem, dir string) error {
 		}
 		c.l, c.written = l, slices.Clone(c.written[:size])
 		c.aborted = slices.DeleteFunc(slices.Clone(c.aborted), func(at int64) bool { return at >= l.LogEndOffset() })
-		if err := c.append(batchSpec{value: "without " + dir}.build(c.t), OriginClient); err != nil {
+		if err := c.append(batchSpec{Value: "without " + dir}.Build(c.t), OriginClient); err != nil {
 			return err
 		}
 		c.durable = len(c.written)
@@ -623,7 +616,7 @@ func TestMovesUnderLoad(t *testing.T) {
 		})
 	}
 	loop(func(i int64) error {
-		if _, err := l.AppendAsLeader(batchSpec{pid: 7, seq: int32(i), ts: base + i}.build(t), AppendOptions{LeaderEpoch: 1}); err != nil {
+		if _, err := l.AppendAsLeader(batchSpec{PID: 7, Seq: int32(i), TS: base + i}.Build(t), AppendOptions{LeaderEpoch: 1}); err != nil {
 			return err
 		}
 		defer l.UpdateHighWatermark(i + 1)

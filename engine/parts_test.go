@@ -34,7 +34,7 @@ func TestLogAppendTime(t *testing.T) {
 	cfg.LogAppendTime = true
 	l := create(t, m, testTP, cfg)
 	clock.Advance(time.Hour)
-	info := appendBatch(t, l, batchSpec{records: 3})
+	info := appendBatch(t, l, batchSpec{Records: 3})
 	b := batches(t, readAll(t, l, 0))[0]
 	if now := clock.Now().UnixMilli(); info.LogAppendTime != now || b.MaxTimestamp() != now || b.TimestampType() != recordbatch.LogAppendTime {
 		t.Fatalf("%+v %d", info, b.MaxTimestamp())
@@ -53,7 +53,7 @@ func TestColdRangeIsWarmed(t *testing.T) {
 	cfg := DefaultLogConfig()
 	l := create(t, m, testTP, cfg)
 	for range 40 {
-		appendBatch(t, l, batchSpec{padBytes: 100_000})
+		appendBatch(t, l, batchSpec{PadBytes: 100_000})
 	}
 	waitDurable(t, l, 40)
 	if err := m.Close(); err != nil {
@@ -101,7 +101,7 @@ func TestReadNoWaitOnTail(t *testing.T) {
 		t.Fatalf("a log that was not opened: %v", err)
 	}
 	for i := range 30 {
-		end := appendBatch(t, l, batchSpec{value: fmt.Sprint(i)}).LastOffset + 1
+		end := appendBatch(t, l, batchSpec{Value: fmt.Sprint(i)}).LastOffset + 1
 		info, err := l.ReadNoWait(end-1, 1<<20, end, true)
 		if err != nil || info.Range == nil || info.StartOffset != end-1 {
 			t.Fatalf("%+v, %v", info, err)

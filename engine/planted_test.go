@@ -106,7 +106,7 @@ func rangeAcrossTruncation(t testing.TB) error {
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
 	for range 3 {
-		appendBatch(t, l, batchSpec{value: "before"})
+		appendBatch(t, l, batchSpec{Value: "before"})
 	}
 	m.Step()
 	info, err := l.Read(1, 1<<20, 3, true)
@@ -122,7 +122,7 @@ func rangeAcrossTruncation(t testing.TB) error {
 		return err
 	}
 	for range 3 {
-		appendBatch(t, l, batchSpec{value: "behind"})
+		appendBatch(t, l, batchSpec{Value: "behind"})
 	}
 	if got, err := readRange(info.Range); err == nil && !bytes.Equal(got, want) {
 		return errors.New("a range shows other bytes than those it was made for")
@@ -155,7 +155,7 @@ func deadDirectory(t testing.TB) error {
 	if err != nil {
 		return err
 	}
-	if info, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) {
+	if info, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) {
 		return fmt.Errorf("offset %d was given out a second time: %v", info.FirstOffset, err)
 	}
 	return nil
@@ -183,7 +183,7 @@ func compactionLoss(t testing.TB, n int, seed uint64) (finished bool, err error)
 	}
 	l := create(t, m, testTP, compactedConfig())
 	for i := range 12 {
-		batch := one(fmt.Sprint("key", i%4), fmt.Sprint("value", i)).build(t)
+		batch := one(fmt.Sprint("key", i%4), fmt.Sprint("value", i)).Build(t)
 		if _, err := l.AppendAsLeader(batch, AppendOptions{LeaderEpoch: 1}); err != nil {
 			return false, err
 		}

@@ -36,7 +36,7 @@ func newRepairCase(t *testing.T, cfg LogConfig) *repairCase {
 	c.open(vfs.NewMem())
 	c.l = create(t, c.m, testTP, cfg)
 	for i := range repairBatches {
-		appendBatch(t, c.l, batchSpec{value: fmt.Sprint(i), pid: 7, seq: int32(i)})
+		appendBatch(t, c.l, batchSpec{Value: fmt.Sprint(i), PID: 7, Seq: int32(i)})
 		c.m.Step()
 	}
 	c.l.UpdateHighWatermark(repairBatches)
@@ -319,7 +319,7 @@ func TestUndoRepairRestoresTheLog(t *testing.T) {
 		t.Errorf("offsets %d, %d, %d", start, hw, end)
 	}
 	c.wantDamage(damagedOffset)
-	if info := appendBatch(t, back, batchSpec{pid: 7, seq: repairBatches}); info.FirstOffset != repairBatches || c.strays() != 1 {
+	if info := appendBatch(t, back, batchSpec{PID: 7, Seq: repairBatches}); info.FirstOffset != repairBatches || c.strays() != 1 {
 		t.Errorf("append at %d, %d strays", info.FirstOffset, c.strays())
 	}
 }
@@ -353,4 +353,10 @@ func TestDeleteRemovesTheOldCopy(t *testing.T) {
 	if c.open(c.mem.Crash(1)); c.strays() != 0 || c.l != nil || len(c.m.Damaged()) > 0 {
 		t.Fatalf("%d strays, log %v, %+v", c.strays(), c.l != nil, c.m.Damaged())
 	}
+}
+
+// flipLog flips a byte of a log file.
+func flipLog(t *testing.T, mem *vfs.Mem, base, at int64) {
+	t.Helper()
+	flipBits(t, mem, "/data/t-0/"+ondisk.OffsetFileName(base)+".log", at, 0x10)
 }

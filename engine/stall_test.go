@@ -62,11 +62,11 @@ func TestStall(t *testing.T) {
 		}
 		defer m.Close()
 		l := create(t, m, TopicPartition{Topic: "t"}, DefaultLogConfig())
-		waitDurable(t, l, appendBatch(t, l, batchSpec{ts: 1}).LastOffset+1)
+		waitDurable(t, l, appendBatch(t, l, batchSpec{TS: 1}).LastOffset+1)
 		// stalledFor makes one append, and measures how long the directory is stalled within the next minute.
 		stalledFor := func(frozen, each time.Duration) (from, to time.Duration) {
 			fsys.set(frozen, each)
-			batch := batchSpec{ts: 1}.build(t)
+			batch := batchSpec{TS: 1}.Build(t)
 			go func() {
 				if _, err := l.AppendAsLeader(batch, AppendOptions{LeaderEpoch: 1}); err != nil {
 					t.Error(err)
@@ -117,12 +117,12 @@ func TestAppendThatMayHang(t *testing.T) {
 		want    error
 	}{{"t", true, nil}, {"t", false, ErrWouldBlock}, {"internal", true, ErrWouldBlock}} {
 		l := create(t, m, TopicPartition{Topic: tc.topic, Partition: int32(i)}, DefaultLogConfig())
-		appendBatch(t, l, batchSpec{ts: 1})
+		appendBatch(t, l, batchSpec{TS: 1})
 		o := AppendOptions{LeaderEpoch: l.LatestEpoch(), NoWait: true, MayHang: tc.mayHang}
-		if _, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), o); !errors.Is(err, tc.want) {
+		if _, err := l.AppendAsLeader(batchSpec{TS: 1}.Build(t), o); !errors.Is(err, tc.want) {
 			t.Errorf("%+v: %v", tc, err)
 		}
-		err := dirOf(l).InTurn(func() error { _, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), o); return err })
+		err := dirOf(l).InTurn(func() error { _, err := l.AppendAsLeader(batchSpec{TS: 1}.Build(t), o); return err })
 		if !errors.Is(err, ErrWouldBlock) {
 			t.Errorf("%+v, while no turn is free: %v", tc, err)
 		}

@@ -135,7 +135,7 @@ func (p *stressedPartition) change() error {
 	if end%3 == 0 {
 		o.Group = new(CommitGroup)
 	}
-	if _, err := p.l.AppendAsLeader(one(r.key, r.value).build(p.t), o); err != nil {
+	if _, err := p.l.AppendAsLeader(one(r.key, r.value).Build(p.t), o); err != nil {
 		return err
 	}
 	if o.Group != nil {

@@ -54,7 +54,7 @@ func TestUnusableFileStopsOneLogAtMost(t *testing.T) {
 					}
 					m.Step()
 					l := create(t, m, other, testLogConfig())
-					if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{}); err != nil {
+					if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{}); err != nil {
 						t.Errorf("clean %v, %s, %s: another log: %v", clean, path, rule.Err, err)
 					}
 					m.Step()
@@ -104,7 +104,7 @@ func TestFileThatFailsInUseStopsOneLogAtMost(t *testing.T) {
 			func() { _, _ = l.AbortedTxns(0, l.LogEndOffset()) },
 			func() { _, _, _, _, _ = l.OffsetForTimestamp(1_700_000_005_000, l.LogEndOffset()) },
 			func() {
-				_, _ = l.AppendAsLeader(batchSpec{pid: 9, seq: 4, txn: true}.build(t), AppendOptions{LeaderEpoch: 9})
+				_, _ = l.AppendAsLeader(batchSpec{PID: 9, Seq: 4, Txn: true}.Build(t), AppendOptions{LeaderEpoch: 9})
 			},
 			func() { _, _ = l.AppendAsLeader(txnMarker(t, 9, 0, false, 1_700_000_000_000), marker) },
 			func() { m.Step(); l.UpdateHighWatermark(l.DurableEndOffset()) },

@@ -78,6 +78,9 @@ var allowed = []rule{
 		"engine/internal/ondisk", "engine/internal/parallel", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch", "sendfile",
 	}},
+	{"engine/internal/logtest", []string{
+		"engine/internal/ondisk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs", "protocol/recordbatch",
+	}},
 	// Work on a view of a log. None of these knows the manager, or another of them.
 	{"engine/internal/cleaner", []string{
 		"engine/internal/compact", "engine/internal/disk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs",

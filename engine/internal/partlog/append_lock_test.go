@@ -1,0 +1,156 @@
+package partlog_test
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	. "kserver/engine"
+	"kserver/engine/internal/partlog"
+	"kserver/engine/vfs"
+	"kserver/internal/clock"
+	"kserver/protocol/recordbatch"
+)
+
+// An append that must not wait does nothing but write, and is refused while the lock's holder may wait for the
+// disk. A refused batch can be appended again, although its validation has stamped it.
+func TestAppendNoWait(t *testing.T) {
+	disk := vfs.NewFault(vfs.NewMem())
+	m := openManager(t, Config{FS: disk, Stepped: true})
+	defer m.Close()
+	cfg := testLogConfig()
+	cfg.LogAppendTime, cfg.SegmentBytes, cfg.SegmentIndexBytes = true, 30_000, 1<<20
+	l := create(t, m, testTP, cfg)
+	const appends = 500
+	refused := 0
+	disk.StartLog()
+	for range appends {
+		b := batchSpec{PadBytes: 100}.Build(t)
+		sent := bytes.Clone(b)
+		before := len(disk.Log())
+		_, err := l.AppendAsLeader(b, AppendOptions{NoWait: true})
+		for _, op := range disk.Log()[before:] {
+			if err != nil || !strings.HasPrefix(op, string(vfs.OpWrite)) {
+				t.Fatalf("%s, with the result %v", op, err)
+			}
+		}
+		if errors.Is(err, ErrWouldBlock) && bytes.Equal(b, sent) {
+			refused++
+			_, err = l.AppendAsLeader(b, AppendOptions{})
+		}
+		must(t, err)
+	}
+	// For each segment, one append creates it and one its indexes.
+	if n := len(l.Segments()); l.LogEndOffset() != appends || n < 3 || refused > 2*n {
+		t.Errorf("%d records in %d segments, %d appends refused", l.LogEndOffset(), n, refused)
+	}
+
+	must(t, whileLocked(l, func() {
+		if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{NoWait: true}); !errors.Is(err, ErrWouldBlock) {
+			t.Errorf("with the lock held: %v", err)
+		}
+		if first := l.FirstOpenTxnOffset(); first != partlog.NoOffset { // a listener calls it with the lock held
+			t.Errorf("a transaction is open at offset %d", first)
+		}
+	}))
+	got := maps.Collect(m.BlockedAppends())
+	if rolls := int64(len(l.Segments()) - 1); got["roll"] != rolls || got["file"] != int64(refused)-rolls || got["lock"] != 1 {
+		t.Errorf("the reasons of %d refusals with %d rolls, and one for the lock: %v", refused, rolls, got)
+	}
+}
+
+// countingInspector counts its calls, and returns err.
+type countingInspector struct {
+	calls int
+	err   error
+}
+
+func (c *countingInspector) Inspect(recordbatch.Batch, int64) error {
+	c.calls++
+	return c.err
+}
+
+// A refused append is repeated with a copy of the batch, a second later.
+func TestRepeatedAppendKeepsItsValidation(t *testing.T) {
+	const createTime, startMs, repeatMs = 7, 1000, 2000
+	rejection := &recordbatch.InvalidError{Kind: recordbatch.KindInvalidRecord}
+	for name, tc := range map[string]struct {
+		before, between func(*LogConfig)
+		rejection       error
+		validations     int
+		timestamp       int64
+		codec           recordbatch.Codec
+	}{
+		"a wrong timestamp in the header": {validations: 1, timestamp: createTime},
+		"log append time":                 {before: func(c *LogConfig) { c.LogAppendTime = true }, validations: 1, timestamp: repeatMs},
+		"new settings":                    {between: func(c *LogConfig) { c.LogAppendTime = true }, validations: 2, timestamp: repeatMs},
+		"rejected":                        {rejection: rejection, validations: 1},
+		"recompressed": {
+			before:      func(c *LogConfig) { c.CompressionType = recordbatch.CompressionGzip },
+			validations: 2, timestamp: createTime, codec: recordbatch.CodecGzip,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			now := clock.NewManual(time.UnixMilli(startMs))
+			m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true, Clock: now})
+			defer m.Close()
+			cfg := DefaultLogConfig()
+			if tc.before != nil {
+				tc.before(&cfg)
+			}
+			l := create(t, m, testTP, cfg)
+			appendBatch(t, l, batchSpec{TS: 1})
+			inspector := &countingInspector{err: tc.rejection}
+			o := AppendOptions{LeaderEpoch: l.LatestEpoch(), NoWait: true, Inspector: inspector, Validation: new(Validation)}
+			b := batchSpec{TS: createTime, PID: 1}.Build(t)
+			b.SetMaxTimestamp(createTime - 1)
+			var err error
+			must(t, whileLocked(l, func() { _, err = l.AppendAsLeader(b, o) }))
+			if !errors.Is(err, ErrWouldBlock) {
+				t.Fatalf("with the lock held: %v", err)
+			}
+
+			moved := bytes.Clone(b)
+			clear(b)
+			now.Advance((repeatMs - startMs) * time.Millisecond)
+			if tc.between != nil {
+				tc.between(&cfg)
+				l.SetConfig(cfg)
+			}
+			o.NoWait = false
+			info, err := l.AppendAsLeader(moved, o)
+			if !errors.Is(err, tc.rejection) || inspector.calls != tc.validations {
+				t.Fatalf("%v after %d validations", err, inspector.calls)
+			}
+			if err != nil {
+				return
+			}
+			read, err := l.Read(info.FirstOffset, 1<<20, l.LogEndOffset(), true)
+			must(t, err)
+			defer read.Range.Release()
+			stored := make(recordbatch.Batch, read.Range.Len())
+			_, err = read.Range.ReadAt(stored, read.Range.Offset())
+			must(t, errors.Join(err, stored.CheckCRC()))
+			if stored.MaxTimestamp() != tc.timestamp || stored.Codec() != tc.codec {
+				t.Errorf("stored with the timestamp %d and the codec %s", stored.MaxTimestamp(), stored.Codec())
+			}
+		})
+	}
+}
+
+// A coordinator learns at once that its batch does not fit, also while the free space is above its floor.
+func TestCoordinatorAppendOnFullDisk(t *testing.T) {
+	const reserve = 1 << 20
+	disk := &nearlyFull{FS: vfs.NewMem()}
+	disk.free.Store(reserve/4 + 1000)
+	m := openManager(t, Config{FS: disk, DiskReserveBytes: reserve, Stepped: true, InternalTopic: func(string) bool { return true }})
+	defer m.Close()
+	l := create(t, m, testTP, DefaultLogConfig())
+	must(t, l.RefuseIfFull(batchSpec{}.Build(t)))
+	if err := l.RefuseIfFull(batchSpec{PadBytes: 2000}.Build(t)); !errors.Is(err, ErrDiskFull) {
+		t.Errorf("got %v", err)
+	}
+}
