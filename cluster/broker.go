@@ -78,6 +78,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	b.front, err = front.New(front.Config{
 		Network: n, TLS: b.security.Server, CheckRevoked: b.security.CheckRevoked, KeepProcs: cfg.KeepProcs,
 		Descriptors: descriptors.Front, Disks: b.diskLoad, IsolatesDisks: cfg.Broker.Storage.IsolatesDirs(), Logger: cfg.Logger,
+		LoginTimeout: cfg.LoginTimeout,
 	})
 	if err != nil {
 		return nil, err

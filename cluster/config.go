@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/coordinator"
@@ -33,6 +34,8 @@ type Config struct {
 	DisableWarm bool
 	// KeepProcs is netio.Config.KeepProcs.
 	KeepProcs bool
+	// LoginTimeout is front.Config.LoginTimeout.
+	LoginTimeout time.Duration
 }
 
 // engineConfig returns the configuration of the log manager.

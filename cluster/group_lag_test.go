@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"kserver/protocol"
-
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol"
 )
 
 // value finds the value of a series in a scrape. ok is false when there is none.
@@ -126,62 +126,22 @@ func TestGroupLag(t *testing.T) {
 	}
 }
 
-// The metrics report partition problems and disk usage.
+// The metrics report the partitions and the disk usage of a running broker. Package metrics tests those of unhealthy partitions.
 func TestPartitionMetrics(t *testing.T) {
-	nodes := startNodes(t, 3, "metrics.listeners", "http://127.0.0.1:0", "broker.session.timeout.ms", "2000", "broker.heartbeat.interval.ms", "200")
-	ctx := testContext(t)
-	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"))
-	req := kmsg.NewPtrCreateTopicsRequest()
-	for name, replicas := range map[string][][]int32{"t": {{1, 2}, {2, 3}, {3, 1}}, "single": {{1}, {2}, {3}}} {
-		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
-		for i, on := range replicas {
-			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: on})
-		}
-		topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: kmsg.StringPtr("2")}}
-		req.Topics = append(req.Topics, topic)
-	}
-	created, err := req.RequestWith(ctx, cl)
-	if err != nil || created.Topics[0].ErrorCode != 0 || created.Topics[1].ErrorCode != 0 {
-		t.Fatalf("%+v, %v", created, err)
-	}
-	awaitMetadata(t, nodes)
-	if err := cl.ProduceSync(ctx, kgo.StringRecord("v")).FirstErr(); err != nil {
+	t.Parallel()
+	b := start(t, Config{}, "metrics.listeners", "http://127.0.0.1:0")
+	defer stopBroker(t, b)
+	cl := client(t, b, kgo.DefaultProduceTopic("t"))
+	createTopic(t, cl, "t", 1, nil)
+	if err := cl.ProduceSync(testContext(t), kgo.StringRecord("v")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	sum := func(series string) (sum float64) {
-		for _, b := range nodes {
-			if b != nil {
-				v, _ := value(t, scrape(t, b, "text/plain"), series)
-				sum += v
-			}
-		}
-		return sum
-	}
-	if got := sum("kserver_controller_active"); got != 1 {
-		t.Errorf("%v active controllers", got)
-	}
-	if got := sum(`kserver_topic_size_bytes{topic="t"}`); got < 2*61 || got > 2*200 {
-		t.Errorf("both replicas take %v bytes", got)
-	}
-	if got := sum(`kserver_topic_unhealthy_partitions{problem="under_replicated",topic="t"}`); got != 0 {
-		t.Errorf("%v partitions are under-replicated", got)
-	}
-	if got := sum(`kserver_log_dir_free_bytes{dir="` + nodes[0].logs.Dirs()[0].Path + `"}`); got <= 0 {
-		t.Errorf("%v bytes are free", got)
-	}
-	stopBroker(t, nodes[2])
-	nodes[2] = nil
-	for series, want := range map[string]float64{
-		`kserver_controller_fenced_brokers`:                                        2, // one broker, counted by both other nodes
-		`kserver_controller_single_replica_partitions`:                             2 * 3,
-		`kserver_controller_unhealthy_partitions{problem="offline"}`:               2,
-		`kserver_controller_unhealthy_partitions{problem="under_replicated"}`:      2 * 3,
-		`kserver_topic_unhealthy_partitions{problem="offline",topic="single"}`:     1,
-		`kserver_topic_unhealthy_partitions{problem="under_min_isr",topic="t"}`:    2,
-		`kserver_topic_unhealthy_partitions{problem="under_replicated",topic="t"}`: 2,
-	} {
-		waitFor(t, series, func() bool { return sum(series) == want })
+	const batchBytes = "69"
+	text := scrape(t, b, "text/plain")
+	has(t, text, "kserver_controller_active 1\n", `kserver_topic_size_bytes{topic="t"} `+batchBytes+"\n",
+		`kserver_controller_unhealthy_partitions{problem="under_min_isr"} 0`, "kserver_controller_single_replica_partitions 0\n")
+	if free, _ := value(t, text, `kserver_log_dir_free_bytes{dir="`+b.logs.Dirs()[0].Path+`"}`); free <= 0 {
+		t.Errorf("%v bytes are free", free)
 	}
 }
 

@@ -8,9 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// startWithoutLoginTimeout starts a broker with SASL on which only a limit, and never the time, ends a login.
+func startWithoutLoginTimeout(t *testing.T, settings ...string) *Broker {
+	t.Helper()
+	const never = 24 * time.Hour
+	return start(t, Config{LoginTimeout: never}, append(withSASL(settings...), "io.backend", "epoll", "num.network.threads", "2")...)
+}
+
 // After a restart of the broker, all of its clients connect before the first has logged in.
 func TestManyClientsLogInAtOnce(t *testing.T) {
-	b := startBroker(t, "epoll", t.TempDir(), withSASL()...)
+	b := startWithoutLoginTimeout(t)
 	defer stopBroker(t, b)
 	handshake, authenticate := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
 	handshake.Version, handshake.Mechanism, authenticate.SASLAuthBytes = 1, "PLAIN", []byte("\x00alice\x00a")
@@ -34,7 +41,7 @@ func TestManyClientsLogInAtOnce(t *testing.T) {
 // Connections that announce a frame and never log in share 16 MiB. Above that, the oldest are closed.
 func TestMemoryBeforeALogin(t *testing.T) {
 	const fit, frameBytes = 1024, 16 << 10
-	b := startBroker(t, "epoll", t.TempDir(), withSASL("queued.max.request.bytes", "134217728")...)
+	b := startWithoutLoginTimeout(t, "queued.max.request.bytes", "134217728")
 	defer stopBroker(t, b)
 	for range fit + 10 {
 		if _, err := dialRaw(t, b).Write(binary.BigEndian.AppendUint32(nil, frameBytes)); err != nil {
@@ -48,13 +55,13 @@ func TestMemoryBeforeALogin(t *testing.T) {
 		return s.Accepted == fit+10 && open <= fit
 	})
 	if open < fit/2 {
-		t.Errorf("%d connections are left: they were not evicted, but timed out", open)
+		t.Errorf("%d connections are left: too many were evicted", open)
 	}
 }
 
 func TestLimitsBeforeALogin(t *testing.T) {
 	const frameBytes = 10 << 20
-	b := startBroker(t, "epoll", t.TempDir(), withSASL("sasl.server.max.receive.size", "10485760")...)
+	b := startWithoutLoginTimeout(t, "sasl.server.max.receive.size", "10485760")
 	defer stopBroker(t, b)
 	versions := func(c *rawConn) {
 		c.send(1, kmsg.NewPtrApiVersionsRequest())
@@ -69,20 +76,12 @@ func TestLimitsBeforeALogin(t *testing.T) {
 		t.Error("a client may send any number of requests")
 	}
 
-	// The memory limit allows only one of two such frames. The other connection is closed long before
-	// its login times out.
-	ended := make(chan bool, 2)
+	// The memory limit allows only one of two such frames. The other connection is closed.
 	for range 2 {
-		c := dialRaw(t, b)
-		if _, err := c.Write(binary.BigEndian.AppendUint32(nil, frameBytes)); err != nil {
+		if _, err := dialRaw(t, b).Write(binary.BigEndian.AppendUint32(nil, frameBytes)); err != nil {
 			t.Fatal(err)
 		}
-		go func() { ended <- c.ended() }()
 	}
-	select {
-	case <-ended:
-	case <-time.After(8 * time.Second):
-		t.Error("both frames are admitted")
-	}
+	waitFor(t, "the refusal of one frame", func() bool { return b.front.Stats().FrameLengths == 1 })
 	versions(dialRaw(t, b)) // short frames do not count against the limit
 }

@@ -40,7 +40,7 @@ func (b *Broker) composeMetrics() {
 	b.sources = &metrics.Sources{
 		NodeID: h.Configs.NodeID, ClusterID: h.ClusterID(), Version: version.Number, Backend: b.Backend,
 		InputBudget: b.cfg.Broker.Network.RequestMemoryBytes,
-		Saturated:   b.front.Saturated, CPUShortage: b.front.CPUShortage, Limits: b.limitsUsed,
+		Saturated:   b.front.Saturated, CPUShortage: b.front.CPUShortage, Limits: b.limitsUsed, Image: b.control.Image,
 		Partitions: b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Space: b.cfg.space,
 		MinISR: b.control.MinISR, ActiveController: b.control.Leads, Status: b.readiness.status, Expiries: b.security.Expiries,
 		Network: b.front.Stats, Busy: b.front.Busy, LongestTurns: b.front.LongestTurns,

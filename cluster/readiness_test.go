@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -64,33 +66,53 @@ func TestLiveBeforeReady(t *testing.T) {
 	}
 }
 
-// A broker is ready while it serves. It is not ready without a controller or during shutdown.
+// A broker is ready while it serves, but not during shutdown. A node that is alone has no session that could expire.
 func TestReadyWhileServing(t *testing.T) {
-	nodes := startNodes(t, 3, "metrics.listeners", "http://127.0.0.1:0", "broker.session.timeout.ms", "500", "broker.heartbeat.interval.ms", "100")
-	address := strings.TrimSuffix(strings.TrimPrefix(nodes[0].Metrics()[0], "http://"), metrics.Path)
+	t.Parallel()
+	b := start(t, Config{}, "metrics.listeners", "http://127.0.0.1:0")
+	defer stopBroker(t, b)
+	address := strings.TrimSuffix(strings.TrimPrefix(b.Metrics()[0], "http://"), metrics.Path)
 	if code, text := get(t, address, metrics.ReadyPath); code != http.StatusOK || text != "ok\n" {
 		t.Errorf("ready: %d, %q", code, text)
 	}
 	if _, text := get(t, address, metrics.ReadyPath+"?verbose"); text != "[+]log-dirs ok\n[+]cluster ok\n[+]listeners ok\nreadyz check passed\n" {
 		t.Errorf("verbose: %q", text)
 	}
-	for i := range 2 {
-		if err := nodes[i+1].Close(); err != nil {
-			t.Error(err)
-		}
-		nodes[i+1] = nil
-	}
-	waitFor(t, "the end of the session", func() bool {
-		code, text := get(t, address, metrics.ReadyPath)
-		return code == http.StatusServiceUnavailable && strings.Contains(text, "[-]cluster failed: no controller has responded for ")
-	})
-	nodes[0].readiness.phase.Store(stopping)
+	b.readiness.phase.Store(stopping)
 	if code, text := get(t, address, metrics.ReadyPath); code != http.StatusServiceUnavailable || !strings.Contains(text, "[-]listeners failed: this broker is shutting down\n") {
 		t.Errorf("stopping: %d, %q", code, text)
 	}
 	if code, _ := get(t, address, metrics.LivePath); code != http.StatusOK {
 		t.Errorf("live: %d", code)
 	}
+}
+
+func TestNotReadyWithoutAController(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes, network := startWithoutSockets(t)
+		var r readiness
+		r.node.Store(nodes[0])
+		r.phase.Store(accepting)
+		problems := func() (text string) {
+			for _, c := range r.conditions() {
+				text += c.Problem
+			}
+			return text
+		}
+		session := nodes[0].cfg.Broker.Session.Timeout
+		time.Sleep(2 * session)
+		network.Isolate(1)
+		defer network.Heal()
+		time.Sleep(session / 2)
+		if text := problems(); text != "" {
+			t.Errorf("within the session: %s", text)
+		}
+		time.Sleep(3 * session) // if the node is the active controller, it first has to resign
+		if text := problems(); !strings.HasPrefix(text, "no controller has responded for ") {
+			t.Errorf("after the session: %q", text)
+		}
+	})
 }
 
 // A broker is ready while one of its log directories works.

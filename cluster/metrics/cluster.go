@@ -113,7 +113,7 @@ func (c *catalogue) cluster(src *Sources) {
 	pauses := c.counter("quota_throttles_total", "Responses that throttled a client, by quota.", "quota")
 	overflow := c.counter("quota_shared_uses_total", "Times that quota usage was recorded for several clients together, because there are too many clients to track separately.")
 	c.section(func(s *sink) {
-		image := src.Metadata.Image()
+		image := src.Image()
 		s.count(topics, int64(image.TopicCount()))
 		s.count(brokers, int64(len(image.Brokers())))
 		s.count(version, image.Version)

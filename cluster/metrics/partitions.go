@@ -50,7 +50,7 @@ func (c *catalogue) partitions(src *Sources) {
 	bytes := c.gauge("partition_size_bytes", "Size of a partition's records on this broker's disk. Kafka: Size."+onRequest, "topic", "partition")
 	left := c.gauge("partition_left_out", "Partitions without their own series although metrics.partitions is true, because the limit of 10000 partitions is exceeded.")
 	c.section(func(s *sink) {
-		image, isActive := src.Metadata.Image(), src.ActiveController()
+		image, isActive := src.Image(), src.ActiveController()
 		s.flag(active, isActive)
 		down, brokers := int64(0), 0
 		for _, b := range image.Brokers() {

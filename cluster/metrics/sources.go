@@ -42,6 +42,8 @@ type Sources struct {
 	Partitions bool
 	// GroupLag computes the lag of the groups that this broker coordinates.
 	GroupLag func(context.Context, func(*lag.GroupLag)) error
+	// Image returns the published metadata.
+	Image func() *metadata.MetadataImage
 	// MinISR returns min.insync.replicas of a topic, as metadata.Partition.MinISR takes it.
 	MinISR func(*metadata.Topic) int
 	// ActiveController reports whether this node is the active controller.

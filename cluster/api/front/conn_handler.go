@@ -32,6 +32,8 @@ type connHandler struct {
 	monitor *saturationMonitor
 	// checkRevoked is Config.CheckRevoked.
 	checkRevoked func(listener string, state *tls.ConnectionState) error
+	// loginTimeout is Config.LoginTimeout, with its default.
+	loginTimeout time.Duration
 	// closeLines rate-limits the warnings about closed connections, by index in closeReasons.
 	closeLines loglimit.Limiter[int]
 	unserved   unservedRequests

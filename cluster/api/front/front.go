@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -35,6 +36,8 @@ type Config struct {
 	IsolatesDisks bool
 	// KeepProcs is netio.Config.KeepProcs.
 	KeepProcs bool
+	// LoginTimeout is how long a client may take to log in. The default is defaultLoginTimeout.
+	LoginTimeout time.Duration
 	// Logger defaults to discarding all output.
 	Logger *slog.Logger
 }
@@ -68,6 +71,7 @@ func New(cfg Config) (*Front, error) {
 	f.admission = newAdmission(n, cfg.Descriptors.Connections)
 	f.handler = newConnHandler(f.workers, f.monitor, cfg.Logger)
 	f.handler.checkRevoked = cfg.CheckRevoked
+	f.handler.loginTimeout = cmp.Or(cfg.LoginTimeout, defaultLoginTimeout)
 	attemptsFor := ""
 	if cfg.IsolatesDisks {
 		attemptsFor = "several log directories"

@@ -9,7 +9,7 @@ import (
 )
 
 // On a SASL listener, an unauthenticated connection has tight limits: a few short frames,
-// loginTimeout, and a part of the memory for logins. When that memory is used up, the oldest
+// a timeout, and a part of the memory for logins. When that memory is used up, the oldest
 // connections are evicted.
 //
 //	Opened -> awaitLogin -> SaslHandshake, SaslAuthenticate ... -> loginStep -> loginOver
@@ -18,8 +18,8 @@ import (
 // connection.failed.authentication.delay.ms, to slow down password guessing.
 
 const (
-	// loginTimeout is how long a client may take to log in.
-	loginTimeout = 10 * time.Second
+	// defaultLoginTimeout is how long a client may take to log in.
+	defaultLoginTimeout = 10 * time.Second
 	// The memory for logins is an eighth of the request memory, and at least minLoginMemory. Each
 	// unauthenticated connection is charged its longest short frame, and at least minLoginCharge.
 	minLoginMemory = 16 << 20
@@ -55,7 +55,7 @@ type pendingLogin struct {
 // awaitLogin applies the limits for unauthenticated connections to a new connection.
 func (f *connHandler) awaitLogin(c *netio.Conn, k *conn) {
 	c.LimitFrames(k.client.Login.MaxMessageBytes())
-	k.login = &pendingLogin{conn: c, timer: c.Loop().After(loginTimeout, func() { c.Close(errLoginTimeout) })}
+	k.login = &pendingLogin{conn: c, timer: c.Loop().After(f.loginTimeout, func() { c.Close(errLoginTimeout) })}
 	c.AdmitFrames(func(length int) bool { return f.reserveLoginBytes(k.login, length) })
 	f.mu.Lock()
 	defer f.mu.Unlock()
