@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"kserver/cmd/kbench/internal/capacity"
+	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/report"
 )
 
@@ -19,6 +20,7 @@ type capacityOptions struct {
 	step      time.Duration
 	maxRate   rateFlag
 	precision float64
+	held      func(completed int64, due latency.Summary) bool // judges the pace of a local step
 }
 
 // searchFlags are the flags that only the search has.
@@ -32,8 +34,9 @@ func (o *capacityOptions) register(f *pflag.FlagSet) {
 	f.Float64Var(&o.precision, "precision", 5, "the search ends when a rate that fails is at most this many percent higher")
 }
 
-func newCapacityCommand() *cobra.Command {
-	o := new(capacityOptions)
+func newCapacityCommand() *cobra.Command { return (&capacityOptions{held: held}).command() }
+
+func (o *capacityOptions) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "capacity [RECORDED.scenario]",
 		Short: "Find the highest rate that a cluster sustains within a latency bound",

@@ -85,7 +85,7 @@ func TestConfirmation(t *testing.T) {
 		{"-s", "1100", "--keys", "7", "--topic-config", "retention.ms=60000,segment.ms=60000", "--client-id", "it's $HOME"},
 		{"--driver", "raw", "--events", "--consumers", "0", "--batch-size", "1100", "-t", "x", "--temporary-topic"},
 	} {
-		search := measured(t, append([]string{"capacity", "-b", address, "--p99", "1m", "-r", "40", "--max-rate", "40", "--step", "500ms",
+		search := searched(t, append([]string{"-b", address, "--p99", "1m", "-r", "40", "--max-rate", "40", "--step", "500ms",
 			"-d", "1s", "--warm-up", "1s", "-p", "1", "--producers", "2"}, flags...)...)
 		out, err := asProcess(t, search.Capacity.Confirm+" --json -").Output()
 		var again report.Result

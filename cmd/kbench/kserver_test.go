@@ -9,8 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"kserver/cluster"
 	"kserver/cluster/configs"
+	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/slowtest"
@@ -41,8 +44,23 @@ func startStoppable(t *testing.T, settings ...string) (address string, stop func
 // measured runs a command of kbench and returns the result it wrote.
 func measured(t *testing.T, args ...string) *report.Result {
 	t.Helper()
+	return measuredBy(t, newRootCommand(), args)
+}
+
+// searched is measured for kbench capacity. Its steps run their real load, but each counts as on time, however slow the machine is.
+func searched(t *testing.T, args ...string) *report.Result {
+	t.Helper()
+	root, o := newRootCommand(), &capacityOptions{held: func(int64, latency.Summary) bool { return true }}
+	usual, _, _ := root.Find([]string{"capacity"})
+	root.RemoveCommand(usual)
+	root.AddCommand(o.command())
+	return measuredBy(t, root, append([]string{"capacity"}, args...))
+}
+
+func measuredBy(t *testing.T, root *cobra.Command, args []string) *report.Result {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "result.json")
-	if out, err := execute(t, append(args, "--json", file)...); err != nil {
+	if out, err := executeOn(t, root, append(args, "--json", file)); err != nil {
 		t.Fatalf("%q: %v\n%s", args, err, out)
 	}
 	b, err := os.ReadFile(file)

@@ -11,13 +11,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"kserver/cmd/kbench/internal/report"
 )
 
 // execute runs kbench in this process.
 func execute(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	root := newRootCommand()
+	return executeOn(t, newRootCommand(), args)
+}
+
+func executeOn(t *testing.T, root *cobra.Command, args []string) (string, error) {
 	var out bytes.Buffer
 	root.SetOut(&out)
 	root.SetErr(&out)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/process"
 	"kserver/internal/testkit/slowtest"
@@ -48,12 +49,20 @@ func wantFile(t *testing.T, file string, texts ...string) {
 	}
 }
 
+// Two batches may be in flight at the end of a step, besides 2 % of its records.
+func TestHeldRate(t *testing.T) {
+	due := latency.Summary{Count: 1000, Samples: 100}
+	if !held(960, due) || held(959, due) {
+		t.Error("the rate is not held from 960 records on")
+	}
+}
+
 func TestCapacity(t *testing.T) {
 	address, page := startKserver(t), filepath.Join(t.TempDir(), "page.html")
-	r := measured(t, "capacity", "-b", address, "--p99", "1m", "-r", "20", "--max-rate", "40", "--step", "500ms", "-d", "1s", "--warm-up", "1s",
+	r := searched(t, "-b", address, "--p99", "1m", "-r", "20", "--max-rate", "40", "--step", "500ms", "-d", "1s", "--warm-up", "1s",
 		"--precision", "100", "-p", "2", "--report", page, "--label", "by=<b>")
 	c := r.Capacity
-	if c.RecordsPerSecond == 0 || c.RecordsPerSecond != r.Produce.TargetRate || r.MeasuredSeconds != 1 || r.EndToEnd.Count == 0 {
+	if c.RecordsPerSecond != 40 || r.Produce.TargetRate != 40 || r.MeasuredSeconds != 1 || r.EndToEnd.Count == 0 {
 		t.Errorf("%+v, %+v", c, r.Produce)
 	}
 	wantFile(t, page, "The cluster sustained", `alt="Latency against rate"`, "by=&lt;b&gt;")

@@ -145,8 +145,12 @@ func wantSearchOfShop(t *testing.T, r *report.Result, page string) {
 func TestCapacityOfRecordedTraffic(t *testing.T) {
 	t.Parallel()
 	address, page := startForReplay(t), filepath.Join(t.TempDir(), "page.html")
-	args := []string{"capacity", writeScenario(t, "shop", shop), "-b", address, "--report", page}
-	wantSearchOfShop(t, measured(t, append(args, searchOfShop...)...), page)
+	args := []string{writeScenario(t, "shop", shop), "-b", address, "--report", page}
+	r := searched(t, append(args, searchOfShop...)...)
+	wantSearchOfShop(t, r, page)
+	if r.Capacity.Times != 2 {
+		t.Errorf("%v times the traffic, want the highest rate", r.Capacity.Times)
+	}
 	wantNoTopics(t, address)
 }
 

@@ -159,12 +159,12 @@ func (r *localSteps) run(step *report.Step) (*report.Result, error) {
 	seconds := o.common.duration.Seconds()
 	produced := s.produced.Counts()
 	step.Achieved = float64(result.Produce.Records) / seconds
-	step.Behind = err != nil || !held(result.Produce.Records, result.Produce.Latency)
-	producersHeld := produced.Failed+produced.Unsent == 0 && held(produced.Records, s.produced.Latency.Total())
+	step.Behind = err != nil || !r.held(result.Produce.Records, result.Produce.Latency)
+	producersHeld := produced.Failed+produced.Unsent == 0 && r.held(produced.Records, s.produced.Latency.Total())
 	if e2e := result.EndToEnd; e2e != nil && result.Consume.TargetRate > 0 {
 		copies := result.Consume.TargetRate / step.Rate
 		step.Achieved = min(step.Achieved, float64(result.Consume.Records)/copies/seconds)
-		step.Behind = step.Behind || !held(result.Consume.Records, *e2e)
+		step.Behind = step.Behind || !r.held(result.Consume.Records, *e2e)
 		step.OnlyConsumers = step.Behind && producersHeld
 	}
 	return result, nil
