@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,6 +14,8 @@ import (
 	"kserver/internal/testkit/testport"
 	"kserver/protocol"
 )
+
+const bobsLogin = "\x00bob\x00secret"
 
 // loginSite is a source with a link that logs in.
 type loginSite struct {
@@ -61,46 +61,32 @@ func (s *loginSite) awaitProgress() {
 	s.target.awaitOutput("billing", words("group list")...)
 }
 
-// Small brokers of Amazon MSK admit fewer logins a second than a link has connections.
+// Small brokers of Amazon MSK admit fewer logins a second than a link has connections. This source refuses every other one.
+// Only bob's logins count, because one of ann's may still be on its way from a connection that the source has closed.
 func TestLinkKeepsItsConnectionsWhenALoginIsRefused(t *testing.T) {
 	t.Parallel()
-	const loginPause = 500 * time.Millisecond
-	var (
-		mu                sync.Mutex
-		last              time.Time
-		limited           bool
-		admitted, refused int32
-	)
-	s := linkWithLogin(t, func([]byte) bool {
-		mu.Lock()
-		defer mu.Unlock()
-		switch {
-		case !limited:
-		case time.Since(last) < loginPause:
-			refused++
-			return false
-		default:
-			last = time.Now()
-			admitted++
+	var annIsGone atomic.Bool
+	var logins atomic.Int32
+	s := linkWithLogin(t, func(login []byte) bool {
+		if string(login) != bobsLogin {
+			return !annIsGone.Load()
 		}
-		return true
+		return logins.Add(1)%2 == 1
 	})
-	mu.Lock()
-	limited = true
+	annIsGone.Store(true)
 	s.disconnect()
-	mu.Unlock()
+	s.logInAs(t, "bob")
 	s.awaitProgress()
-	mu.Lock()
-	defer mu.Unlock()
-	if open := s.open.Load(); refused == 0 || open < admitted {
-		t.Errorf("%d logins were refused and %d admitted, and %d connections are open", refused, admitted, open)
+	tried := logins.Load()
+	if open, admitted := s.open.Load(), (tried+1)/2; admitted == tried || open < admitted {
+		t.Errorf("%d of %d logins were admitted, and %d connections are open", admitted, tried, open)
 	}
 }
 
 func TestLinkReadsItsFileAgainWhenALoginIsRefused(t *testing.T) {
 	t.Parallel()
 	var annIsGone atomic.Bool
-	s := linkWithLogin(t, func(login []byte) bool { return !annIsGone.Load() || string(login) == "\x00bob\x00secret" })
+	s := linkWithLogin(t, func(login []byte) bool { return !annIsGone.Load() || string(login) == bobsLogin })
 	s.logInAs(t, "bob")
 	annIsGone.Store(true)
 	s.disconnect()

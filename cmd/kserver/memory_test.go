@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"kserver/internal/testkit"
 )
 
 func TestHeapLimit(t *testing.T) {
@@ -76,10 +78,10 @@ func TestHeapWatched(t *testing.T) {
 	h.watch() // keeps running, so the limit also adapts during the other tests
 	for range 3 {
 		debug.SetMemoryLimit(math.MaxInt64)
-		for debug.SetMemoryLimit(-1) > h.most {
+		testkit.Quick.WaitFor(t, "a new limit", func() bool {
 			runtime.GC()
-			runtime.Gosched()
-		}
+			return debug.SetMemoryLimit(-1) <= h.most
+		})
 	}
 }
 
