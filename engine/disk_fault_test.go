@@ -60,8 +60,9 @@ func (w *world) checkOffline(failed []vfs.Op) error {
 			continue
 		}
 		before := model.durable
-		if _, err := l.AppendAsLeader(batchSpec{}.Build(w.t), AppendOptions{LeaderEpoch: 7}); !errors.Is(err, ErrStorage) || errors.Is(err, ErrDiskFull) {
-			return fmt.Errorf("append in an offline directory: %v", err)
+		_, refusal := l.AppendAsLeader(batchSpec{}.Build(w.t), AppendOptions{LeaderEpoch: 7})
+		if !errors.Is(refusal, ErrStorage) || errors.Is(refusal, ErrDiskFull) {
+			return fmt.Errorf("append in an offline directory: %v", refusal)
 		}
 		w.m.Step()
 		if model.durable != before {

@@ -80,8 +80,9 @@ func TestFailedWriteIsFinal(t *testing.T) {
 	_, fault, m, l := faultLog(t)
 	waitDurable(t, l, appendBatch(t, l, batchSpec{}).LastOffset+1)
 	fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "*.log", Err: syscall.EIO, Count: 1, Bytes: 30})
-	if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) || errors.Is(err, ErrDiskFull) {
-		t.Fatalf("append got %v", err)
+	_, refusal := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1})
+	if !errors.Is(refusal, ErrStorage) || errors.Is(refusal, ErrDiskFull) {
+		t.Fatalf("append got %v", refusal)
 	}
 	if l.LogEndOffset() != 1 {
 		t.Fatal("log end moved")

@@ -94,7 +94,8 @@ func (c *compactionCrash) truncate() error {
 		return err
 	}
 	m := c.model()
-	longer := compactionModel{append(m.batches[:len(m.batches):len(m.batches)], modelBatch{base: hw, records: []kv{{Key: "k1", Value: "never read", TS: 1_700_000_000_000}}})}
+	unread := modelBatch{base: hw, records: []kv{{Key: "k1", Value: "never read", TS: 1_700_000_000_000}}}
+	longer := compactionModel{append(m.batches[:len(m.batches):len(m.batches)], unread)}
 	c.histories = append([]compactionModel{longer}, c.histories...)
 	return c.l.TruncateTo(hw)
 }

@@ -263,7 +263,8 @@ func (w *compactionWorld) appendBatch() {
 	}
 	now := w.clock.Now().UnixMilli()
 	for range 1 + w.rand.IntN(5) {
-		r := kv{Key: fmt.Sprintf("k%d", w.rand.IntN(12)), Value: fmt.Sprintf("%d/%d", w.l.LogEndOffset(), w.rand.IntN(1000)), TS: now - w.rand.Int64N(5000)}
+		key, value := fmt.Sprintf("k%d", w.rand.IntN(12)), fmt.Sprintf("%d/%d", w.l.LogEndOffset(), w.rand.IntN(1000))
+		r := kv{Key: key, Value: value, TS: now - w.rand.Int64N(5000)}
 		if w.rand.IntN(4) == 0 {
 			r.Value, r.Tombstone = "", true
 		}

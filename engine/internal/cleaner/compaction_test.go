@@ -189,7 +189,8 @@ func TestCompactionInRounds(t *testing.T) {
 	defer m.Close()
 	l := create(t, m, testTP, compactedConfig())
 	for i := range 300 {
-		appendKeyed(t, l, keyedBatch{Records: []kv{{Key: fmt.Sprintf("a%d", i%50), Value: fmt.Sprint(i)}, {Key: fmt.Sprintf("b%d", i%20), Value: fmt.Sprint(i)}}})
+		records := []kv{{Key: fmt.Sprintf("a%d", i%50), Value: fmt.Sprint(i)}, {Key: fmt.Sprintf("b%d", i%20), Value: fmt.Sprint(i)}}
+		appendKeyed(t, l, keyedBatch{Records: records})
 	}
 	rollNow(t, l)
 	compactNow(t, m)

@@ -97,8 +97,9 @@ func TestScrubFindsDamage(t *testing.T) {
 		t.Fatalf("read up to the damage: %+v, %v, want %d bytes", info, err, at.Position)
 	}
 	info.Range.Release()
-	if _, err := l.Read(bad.BaseOffset(), 1<<20, l.LogEndOffset(), true); !errors.Is(err, partlog.ErrCorrupt) || errors.Is(err, partlog.ErrStorage) {
-		t.Fatalf("read at the damage: %v", err)
+	_, refusal := l.Read(bad.BaseOffset(), 1<<20, l.LogEndOffset(), true)
+	if !errors.Is(refusal, partlog.ErrCorrupt) || errors.Is(refusal, partlog.ErrStorage) {
+		t.Fatalf("read at the damage: %v", refusal)
 	}
 	got := logtest.ReadAll(t, l, bad.NextOffset())
 	if b, _, err := recordbatch.Next(got); err != nil || b.BaseOffset() != bad.NextOffset() {

@@ -59,9 +59,13 @@ func source(t *testing.T) *program {
 
 func ours(importPath string) bool { return strings.HasPrefix(importPath, "kserver/") }
 
+// logtest makes the settings of the engine's tests, whose types are unknown without it.
+const logtest = "kserver/engine/internal/logtest"
+
 // isServer reports whether the uses in a package count. The commands and the console are clients of the server.
 func isServer(importPath string) bool {
-	return !strings.HasPrefix(importPath, "kserver/cmd/kserver/") || importPath == "kserver/cmd/kserver/internal/gate"
+	isCommand := strings.HasPrefix(importPath, "kserver/cmd/kserver/") && importPath != "kserver/cmd/kserver/internal/gate"
+	return !isCommand && importPath != logtest
 }
 
 // testsBehaviour reports whether a test file counts. Parsing and decoding tests do not count, nor
@@ -74,7 +78,7 @@ func testsBehaviour(importPath, file string) bool {
 func load() (*program, error) {
 	// The clients that tests use are dependencies of the program too. Other imports of tests stay unresolved.
 	cmd := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,TestGoFiles,XTestGoFiles",
-		"./cmd/kserver", "testing")
+		"./cmd/kserver", "testing", logtest)
 	cmd.Dir, cmd.Stderr = root, os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

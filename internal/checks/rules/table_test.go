@@ -23,9 +23,7 @@ var allowed = []rule{
 	{"internal/testkit", []string{"internal/testkit/testport"}},
 	{"internal/machine", nil},
 	{"internal/diskpolicy", []string{"internal/machine"}},
-	{"internal/textfile", nil},
-	{"internal/timespan", nil},
-	{"internal/...", []string{"internal/clock", "internal/textfile", "internal/timespan"}},
+	{"internal/...", []string{"internal/clock"}},
 
 	// Security.
 	{"security/acl", nil},
@@ -79,7 +77,8 @@ var allowed = []rule{
 		"protocol/recordbatch", "sendfile",
 	}},
 	{"engine/internal/logtest", []string{
-		"engine/internal/ondisk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs", "protocol/recordbatch",
+		"engine/internal/ondisk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs", "internal/testkit/sweep",
+		"protocol/recordbatch",
 	}},
 	// Work on a view of a log. None of these knows the manager, or another of them.
 	{"engine/internal/cleaner", []string{
@@ -300,7 +299,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/dialect", "internal/commitdelay", "internal/diskpolicy",
+	"internal/retention", "internal/dialect", "internal/commitdelay", "internal/diskpolicy", "internal/textfile", "internal/timespan",
 	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
