@@ -21,7 +21,7 @@ import javassist.expr.MethodCall;
 
 /**
  * Writes changed copies of some classes of Kafka and JUnit to the directory in args[0], which comes first on the class path. Of the
- * tests, only two helpers that read JVM metrics change, and the calls that redirect the standard streams.
+ * tests, only two helpers that read JVM metrics change, one check of a poll, and the calls that redirect the standard streams.
  *
  * <p>The strings are source code for Javassist, and name classes of this package: $1 is the first argument, $_ the result, and
  * $proceed the original call.
@@ -46,6 +46,7 @@ public final class Patch {
         Patch patch = new Patch();
         patch.replaceServers();
         patch.replaceMetricHelpers();
+        patch.allowEmptyPolls();
         patch.useReleasedVersions();
         patch.saveWork();
         patch.isolateHarnesses();
@@ -90,6 +91,11 @@ public final class Patch {
         method(KAFKA + "server.UncleanLeaderElectionTest", "getLeaderElectionCount")
             .insertBefore("if (!upstream.Options.ORACLE) return upstream.ServerStub.uncleanElections();");
         method("kafka.api.EndToEndAuthorizationTest", "confirmReauthenticationMetrics").setBody(EMPTY);
+    }
+
+    /** A test checks the partitions of each poll until one fails. It forgets that a poll returns nothing if it takes 100 ms. */
+    private void allowEmptyPolls() throws Exception {
+        method("kafka.api.EndToEndAuthorizationTest", "verifyNoRecords$1").insertBefore("if ($1.isEmpty()) return false;");
     }
 
     /** Only released versions count, for Kafka as for kserver. */
