@@ -38,6 +38,7 @@ func TestMain(m *testing.M) {
 // services stands for STS, SSO, a task's endpoint and the instance metadata. The id of each key says where it comes from.
 func services(w http.ResponseWriter, r *http.Request) {
 	const keys = `{"Code":"Success","AccessKeyId":%q,"SecretAccessKey":"hunter2","Expiration":"2100-01-01T00:00:00Z"}`
+	w.Header().Set("Connection", "close") // an idle connection would keep a synctest bubble from ending
 	switch action := r.FormValue("Action"); {
 	case action != "":
 		fmt.Fprintf(w, "<%[1]sResponse><%[1]sResult><Credentials><AccessKeyId>%[1]s as %s</AccessKeyId><SecretAccessKey>hunter2"+
