@@ -255,7 +255,7 @@ func TestHangingProcessFails(t *testing.T) {
 	findTimeout = 100 * time.Millisecond
 	for _, config := range []string{"[default]\n", "[default]\nrole_arn=r\nsource_profile=p\n[profile p]\n"} {
 		isolate(t, config+"credential_process=$HOME/helper")
-		write(t, "helper", helper+`(for i in $(seq 200); do [ -e "$0" ] || exit; sleep 0.1; done)`)
+		write(t, "helper", helper+`unset IFS; (for i in $(seq 200); do [ -e "$0" ] || exit; sleep 0.1; done)`)
 		expect(t, ReadProfile("").Credentials(true), "error: profile default")
 	}
 }

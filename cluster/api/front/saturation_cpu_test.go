@@ -19,10 +19,10 @@ type cpuSecond struct {
 }
 
 func (c cpuSecond) apply(l *load) {
-	quota, delay := l.cpu.quotas["pod"], l.cpu.delays["1"]
+	quota, delay := l.cpu.quotas["pod"], l.cpu.delays[1]
 	l.cpu = cpuCounters{quotas: machine.Quotas{"pod": {Cores: 0.5, Periods: quota.Periods + 10, Throttled: quota.Throttled + c.throttled}}}
 	if c.waited > 0 {
-		l.cpu.delays = machine.RunDelays{"1": {Waited: delay.Waited + c.waited, Runs: delay.Runs + c.runs}}
+		l.cpu.delays = machine.RunDelays{1: {Waited: delay.Waited + c.waited, Runs: delay.Runs + c.runs}}
 	}
 	l.produce.Requests++
 	l.produce.Queue += c.queued
