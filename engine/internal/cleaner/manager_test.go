@@ -23,7 +23,6 @@ type (
 )
 
 var (
-	appendBatch     = logtest.AppendBatch
 	appendKeyed     = logtest.AppendKeyed
 	appendMarker    = logtest.AppendMarker
 	batches         = logtest.Batches

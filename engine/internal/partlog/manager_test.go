@@ -28,7 +28,6 @@ var (
 	appendKeyed     = logtest.AppendKeyed
 	appendMarker    = logtest.AppendMarker
 	batches         = logtest.Batches
-	cachedConfig    = logtest.CachedConfig
 	compactedConfig = logtest.CompactedConfig
 	compactNow      = logtest.CompactNow
 	create          = logtest.Create
