@@ -76,6 +76,10 @@ var allowed = []rule{
 		"engine/internal/ondisk", "engine/internal/parallel", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch", "sendfile",
 	}},
+	{"engine/internal/logtest", []string{
+		"engine/internal/ondisk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs", "internal/testkit/sweep",
+		"protocol/recordbatch",
+	}},
 	// Work on a view of a log. None of these knows the manager, or another of them.
 	{"engine/internal/cleaner", []string{
 		"engine/internal/compact", "engine/internal/disk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs",
@@ -295,7 +299,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/dialect", "internal/commitdelay", "internal/diskpolicy",
+	"internal/retention", "internal/dialect", "internal/commitdelay", "internal/diskpolicy", "internal/textfile", "internal/timespan",
 	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
