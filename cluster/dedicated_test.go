@@ -73,49 +73,23 @@ func assignTopic(t *testing.T, cl *kgo.Client, name string, replicas ...int32) {
 	}
 }
 
-// TestControllerThatWasRegisteredAsBroker: replicas that an earlier release assigned to a dedicated
-// controller move to brokers. A replica with the only copy of its records stays until the operator
-// drains it.
-func TestControllerThatWasRegisteredAsBroker(t *testing.T) {
+// TestBrokerThatBecomesADedicatedController: a replica with the only copy of its records stays until the operator drains it.
+func TestBrokerThatBecomesADedicatedController(t *testing.T) {
 	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller", "broker", "broker"}, "broker.session.timeout.ms", "3000")
 	combined := slices.Clone(c.settings[0])
 	c.start(1, 2, 3)
 	cl := client(t, c.nodes[1], kgo.MetadataMinAge(50*time.Millisecond))
 	admin := kadm.NewClient(cl)
-	produce := func(topic string) {
-		t.Helper()
-		if err := cl.ProduceSync(testContext(t), &kgo.Record{Topic: topic}).FirstErr(); err != nil {
-			t.Fatal(topic, err)
-		}
-	}
 	partition := func(topic string) *metadata.Partition { return c.nodes[1].topic(t, topic).Partitions[0] }
 	assignTopic(t, cl, "records", 1)
-	produce("records")
+	if err := cl.ProduceSync(testContext(t), &kgo.Record{Topic: "records"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
 	controllerListener := "CONTROLLER://" + c.nodes[0].controllerAddress()
-	restartDedicated := func(registers bool) {
-		c.stop(1)
-		c.set(1, "process.roles", "controller", "listeners", controllerListener)
-		cfg := c.config(1)
-		cfg.Broker.Roles.Broker = registers // as the earlier release did
-		if c.startWith(cfg); t.Failed() {
-			t.FailNow()
-		}
-	}
-
-	restartDedicated(true)
-	moved := map[string][]int32{"only": {1}, "leader": {1, 2}, "follower": {2, 1}, "everywhere": {1, 2, 3}}
-	for topic, replicas := range moved {
-		assignTopic(t, cl, topic, replicas...)
-	}
-	restartDedicated(false)
-	for topic, before := range moved {
-		waitFor(t, topic+" in sync on brokers", func() bool {
-			p := partition(topic)
-			return !slices.Contains(p.Replicas, 1) && len(p.ISR) == min(len(before), 2)
-		})
-		produce(topic)
-	}
+	c.stop(1)
+	c.set(1, "process.roles", "controller", "listeners", controllerListener)
+	c.start(1)
 	if p := partition("records"); !slices.Equal(p.Replicas, []int32{1}) {
 		t.Fatalf("the only copy of records was given up: %+v", p)
 	}
@@ -130,10 +104,6 @@ func TestControllerThatWasRegisteredAsBroker(t *testing.T) {
 	}
 	waitFor(t, "the end of the move", func() bool { return slices.Equal(partition("records").Replicas, []int32{2}) })
 	consume(t, c.nodes[1], "records", 1)
-
-	restartDedicated(true)
-	restartDedicated(false)
-	waitFor(t, "the end of the registration", func() bool { _, ok := c.nodes[1].image().Broker(1); return !ok })
 }
 
 // TestDedicatedControllerJoins: a new dedicated controller finds the quorum by its bootstrap servers and becomes a voter.

@@ -141,9 +141,6 @@ func (p *Plane) BrokerEpoch() int64 {
 	if m := p.member.Load(); m != nil {
 		return m.Epoch()
 	}
-	if own, ok := p.Image().Broker(p.cfg.Broker.NodeID); ok && !p.cfg.Broker.Roles.Broker { // see publish.Publisher.releaseReplicas
-		return own.Epoch
-	}
 	return -1
 }
 

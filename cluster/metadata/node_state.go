@@ -79,8 +79,7 @@ func GoneNote(broker int32) string { return GonePrefix + strconv.Itoa(int(broker
 // ReplicaHosts returns the number of brokers that can get replicas, including those that are down.
 func (m *MetadataImage) ReplicaHosts() (n int) {
 	for _, b := range m.Brokers() {
-		// A broker without endpoints is a dedicated controller that an earlier release registered.
-		if len(b.Endpoints) > 0 && b.TakesReplicas() && m.NodeState(b.ID) != NodeDraining {
+		if b.TakesReplicas() && m.NodeState(b.ID) != NodeDraining {
 			n++
 		}
 	}

@@ -52,11 +52,8 @@ func (c *catalogue) partitions(src *Sources) {
 	c.section(func(s *sink) {
 		image, isActive := src.Metadata.Image(), src.ActiveController()
 		s.flag(active, isActive)
-		down, brokers := int64(0), 0
+		down, brokers := int64(0), len(image.Brokers())
 		for _, b := range image.Brokers() {
-			if len(b.Endpoints) > 0 { // not a dedicated controller that an earlier release registered
-				brokers++
-			}
 			if b.Fenced {
 				down++
 			}

@@ -115,7 +115,7 @@ func (p *Publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) er
 	}
 	if !p.started {
 		p.started = true
-		p.releaseReplicas(image)
+		p.warnOfBrokerRole(image)
 	}
 	return nil
 }

@@ -66,8 +66,8 @@ func (c *Controller) askDedicatedControllers(done func([]nodeFeatures)) {
 			return
 		}
 		members := slices.DeleteFunc(c.cfg.Members(), func(m health.Controller) bool {
-			b, registered := c.draft.Broker(m.ID)
-			return !m.Voter || m.ID == c.cfg.NodeID || registered && !c.misregistered(b)
+			_, registered := c.draft.Broker(m.ID)
+			return !m.Voter || m.ID == c.cfg.NodeID || registered
 		})
 		nodes, waiting := make([]nodeFeatures, len(members)), len(members)
 		if waiting == 0 {

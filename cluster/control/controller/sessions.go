@@ -40,7 +40,6 @@ func (c *Controller) nextSessionCheck() {
 	c.sessionCheck.Reset(max(c.evidence.NextExpiry(c.draft), time.Millisecond), func() {
 		c.fenceExpired()
 		c.reconcileInherited()
-		c.retireMisregistered()
 		c.nextSessionCheck()
 	})
 }

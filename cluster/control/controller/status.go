@@ -132,8 +132,6 @@ func (c *Controller) Cluster(image *metadata.MetadataImage) *health.Cluster {
 	for _, b := range image.Brokers() {
 		n := operations.Node{ID: b.ID, AsBroker: operations.RoleUp}
 		switch {
-		case c.misregistered(b):
-			continue
 		case b.Fenced:
 			n.AsBroker = operations.RoleDown
 		case b.InControlledShutdown:
