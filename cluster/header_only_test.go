@@ -5,12 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/adopt/mixedtest"
 	"kserver/cluster/configs"
 	"kserver/cluster/coordinator/share/state"
-	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/protocol/recordbatch/recordbatchtest"
@@ -26,29 +25,34 @@ func produceBatch(t *testing.T, b *Broker, topic string, batch recordbatch.Batch
 	return protocol.ErrorCode(c.produced(1, req).ErrorCode)
 }
 
-func setKServerVersion(t *testing.T, cl *kgo.Client, level int16, kind int8) (refusal string) {
+// restartBesideKafka restarts a single node in a cluster that has a Kafka broker, and lacks kserver's own features.
+func restartBesideKafka(t *testing.T, b *Broker, settings ...string) *Broker {
 	t.Helper()
-	req := kmsg.NewPtrUpdateFeaturesRequest()
-	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: metadata.KServerFeature, MaxVersionLevel: level, UpgradeType: kind},
-	}
-	resp, err := req.RequestWith(testContext(t), cl)
-	if err != nil {
+	stopBroker(t, b)
+	dir := b.cfg.Broker.Storage.Dirs[0]
+	if err := mixedtest.AddKafka(dir); err != nil {
 		t.Fatal(err)
 	}
-	if resp.ErrorCode != 0 {
-		return *resp.ErrorMessage
-	}
-	return ""
+	return startBroker(t, "epoll", dir, settings...)
 }
 
-// Header-only validation follows the topic's setting, then the broker's, and needs kserver.version 1.
+// removeKafka unregisters the broker of restartBesideKafka, and waits for the features.
+func removeKafka(t *testing.T, b *Broker) {
+	t.Helper()
+	req := kmsg.NewPtrUnregisterBrokerRequest()
+	req.BrokerID = mixedtest.KafkaID
+	if resp, err := req.RequestWith(testContext(t), client(t, b)); err != nil || resp.ErrorCode != 0 {
+		t.Fatal(err, resp)
+	}
+	waitFor(t, "kserver's own features", func() bool { return b.image().HasOwnFeatures() })
+}
+
+// Header-only validation follows the topic's setting, then the broker's, and waits until no node runs Kafka.
 func TestHeaderOnlySetting(t *testing.T) {
 	t.Parallel()
 	const topic, key = kmsg.ConfigResourceTypeTopic, configs.BatchValidation
-	const upgrade, downgrade = 1, 2
 	b := startBroker(t, "epoll", t.TempDir(), configs.DefaultBatchValidation, "header")
-	defer stopBroker(t, b)
+	defer func() { stopBroker(t, b) }()
 	cl := client(t, b)
 	bad := recordbatchtest.Malformed(time.Now().UnixMilli())[0].Batch
 	takes := func(name string, want protocol.ErrorCode) {
@@ -69,12 +73,8 @@ func TestHeaderOnlySetting(t *testing.T) {
 		t.Errorf("an internal topic is not validated in full: %v", err)
 	}
 
-	if got := setKServerVersion(t, cl, 0, downgrade); !strings.Contains(got, "Topic full sets "+key) {
-		t.Fatalf("downgrade: %q", got)
-	}
-	if got := alter(t, cl, topic, "full", key, nil) + setKServerVersion(t, cl, 0, downgrade); got != "" {
-		t.Fatal(got)
-	}
+	b = restartBesideKafka(t, b, configs.DefaultBatchValidation, "header")
+	cl = client(t, b)
 	takes("default", protocol.InvalidRecord)
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Topics = []kmsg.CreateTopicsRequestTopic{{
@@ -90,13 +90,11 @@ func TestHeaderOnlySetting(t *testing.T) {
 		alter(t, cl, topic, "full", key, str("header")),
 		alter(t, cl, kmsg.ConfigResourceTypeBroker, "", configs.DefaultBatchValidation, str("header")),
 	} {
-		if !strings.Contains(got, "needs kserver.version=1") {
+		if !strings.Contains(got, "runs Apache Kafka") {
 			t.Errorf("at level 0: %q", got)
 		}
 	}
-	if got := setKServerVersion(t, cl, 1, upgrade); got != "" {
-		t.Fatal(got)
-	}
+	removeKafka(t, b)
 	takes("default", 0)
 }
 

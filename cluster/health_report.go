@@ -63,7 +63,7 @@ func (n *Node) healthReport() operations.Logins {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("it is at %.0f%% of the limit that stops new %s: %s", 100*l.used, l.what, l.advice))
 		}
 	}
-	if n.composed.Load() && n.control.Image().KServerVersion() >= 1 {
+	if n.composed.Load() && n.control.Image().HasOwnFeatures() {
 		own := n.control.Image().Configs(metadata.BrokerResource(fmt.Sprint(n.cfg.Broker.NodeID)))
 		r.Warnings = append(r.Warnings, n.live.SecretWarnings(own)...)
 	}

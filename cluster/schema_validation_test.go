@@ -222,29 +222,18 @@ func TestRetryOfAWrittenBatchIsNotRejected(t *testing.T) {
 	}
 }
 
-func TestSchemaValidationNeedsLevel(t *testing.T) {
+// A topic of Confluent's brokers may have the setting before the migration.
+func TestSchemaValidationWaitsForKafkaToLeave(t *testing.T) {
 	t.Parallel()
-	const topic, key, upgrade, downgrade = kmsg.ConfigResourceTypeTopic, configs.ValueSchemaValidation, 1, 2
 	b := startBroker(t, "epoll", t.TempDir())
+	createTopic(t, client(t, b), "t", 1, validatesValues)
+	b = restartBesideKafka(t, b)
 	defer stopBroker(t, b)
-	cl := client(t, b)
-	createTopic(t, cl, "t", 1, validatesValues)
-	if got := setKServerVersion(t, cl, 1, downgrade); !strings.Contains(got, "Topic t has settings of schema validation") {
-		t.Fatalf("downgrade: %q", got)
-	}
-	if got := alter(t, cl, topic, "t", key, nil) + setKServerVersion(t, cl, 1, downgrade); got != "" {
-		t.Fatal(got)
-	}
 	text := func() recordbatch.Batch { return batchOfRecords(t, 0, kgo.StringRecord("text")) }
 	if code := produceBatch(t, b, "t", text()); code != 0 {
 		t.Fatal(code)
 	}
-	if got := alter(t, cl, topic, "t", key, new("true")); !strings.Contains(got, "needs kserver.version=2") {
-		t.Fatalf("at level 1: %q", got)
-	}
-	if got := setKServerVersion(t, cl, 2, upgrade) + alter(t, cl, topic, "t", key, new("true")); got != "" {
-		t.Fatal(got)
-	}
+	removeKafka(t, b)
 	if code := produceBatch(t, b, "t", text()); code != protocol.InvalidRecord {
 		t.Fatal(code)
 	}

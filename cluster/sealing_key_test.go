@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/adopt/mixedtest"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/security/certificates/certificatestest"
@@ -83,14 +84,15 @@ func TestDynamicSecretsAreSealed(t *testing.T) {
 	awaitWarning(t, c.nodes[1], key, false)
 
 	// A secret from before the feature level is named until it is replaced.
-	for level, kind := range []int8{2, 1} { // a safe downgrade, then an upgrade
-		if refusal := setKServerVersion(t, cl, int16(level), kind); refusal != "" {
-			t.Fatal(refusal)
-		}
-		if level == 0 {
-			set("early")
-		}
+	controllerDir := c.nodes[0].cfg.Broker.Storage.Dirs[0]
+	c.stop(1)
+	if err := mixedtest.AddKafka(controllerDir); err != nil {
+		t.Fatal(err)
 	}
+	c.start(1)
+	waitFor(t, "Kafka's level", func() bool { return !c.nodes[1].image().HasOwnFeatures() })
+	set("early")
+	removeKafka(t, c.nodes[1])
 	awaitWarning(t, c.nodes[1], "all nodes can read", true)
 	if set(secret); stored() == secret || inUse() != secret {
 		t.Errorf("%q is stored, and %q in use", stored(), inUse())

@@ -125,7 +125,8 @@ func (m *migration) describeCluster(add addLine) error {
 			return fmt.Errorf("broker %d lists no features: %v", b.ID(), kerr.ErrorForCode(versions.ErrorCode))
 		}
 		for _, f := range versions.FinalizedFeatures {
-			if f.Name != "kraft.version" { // the version of Kafka's quorum protocol, which kserver does not list
+			// Only Kafka lists the version of its quorum protocol, and kserver sets its own feature when Kafka has left.
+			if f.Name != "kraft.version" && f.Name != "kserver.version" {
 				add("broker %d: feature %s=%d", b.ID(), f.Name, f.MaxVersionLevel)
 			}
 		}

@@ -168,7 +168,7 @@ func (m *migration) followManual(replaced func(*broker.Broker)) {
 		status = m.awaitStatus()
 		replaced(b)
 	}
-	if status.Next.Action != "raise-features" || status.WayBack != "closed" {
+	if status.Next.Action == "replace" || status.WayBack != "closed" {
 		t.Fatalf("all nodes run kserver, but the status is %+v", status)
 	}
 	m.command("cluster", "features", "--latest")

@@ -41,8 +41,8 @@ func newDrainCommand(c *connection) *cobra.Command {
 		Short: "Reassign all partitions of a broker to other brokers",
 		Long: "Reassign all replicas of a broker to other brokers, and wait until the reassignment completes. The command prefers racks\n" +
 			"that have no replica of the partition yet. The broker may be down.\n\n" +
-			"The broker gets no new partitions until you run the command with --cancel, or remove the node. That needs kserver's\n" +
-			"controllers at kserver.version 1; in other clusters, stop the broker after the drain.",
+			"The broker gets no new partitions until you run the command with --cancel, or remove the node. While any node\n" +
+			"runs Apache Kafka, stop the broker after the drain instead.",
 		Example: "  kserver cluster drain 3\n  kserver cluster drain 3 --cancel",
 		Args:    exactly("node ID"),
 	}

@@ -11,12 +11,12 @@ import (
 	"kserver/protocol/operations"
 )
 
-// kserverFeature is the feature whose level 1 lets the controllers store the states of nodes.
+// kserverFeature is the feature that lets the controllers store the states of nodes.
 const kserverFeature = "kserver.version"
 
 // nodeStates lists the nodes that an operator has taken out of service. They get no new replicas.
 type nodeStates struct {
-	// hasStates is false for Apache Kafka, and for kserver below kserver.version 1.
+	// hasStates is false for Apache Kafka, and for a cluster that still has nodes of it.
 	hasStates               bool
 	inMaintenance, draining []int32
 	// hasMoveRates is true if a move can have its own rate.

@@ -14,7 +14,7 @@ import (
 )
 
 // shorterRetention returns a finding for each topic that moves to a broker whose defaults would delete records that its leader
-// keeps. From kserver.version 1 on, the cluster prevents that itself.
+// keeps. Once no node runs Kafka, the cluster prevents that itself.
 func (cc *clusterClient) shorterRetention(ctx context.Context, l *layout, moves []move) (risks []string) {
 	if l.hasStates {
 		return nil

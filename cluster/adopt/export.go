@@ -24,6 +24,7 @@ func (p *Plan) planExport() error {
 	image := log.draft.Image()
 	p.MetadataVersion = image.MetadataVersion()
 	p.checkTopicsForKafka(image)
+	p.checkSecretsForKafka(image)
 	otherVoters, err := exists(p.o.FS, filepath.Join(p.metaDir, metadataDir, quorum.StateFile))
 	if err != nil {
 		return err

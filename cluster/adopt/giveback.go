@@ -64,6 +64,7 @@ func PlanReturn(o Options) (*Plan, error) {
 	p.MetadataVersion = theirs.draft.Image().MetadataVersion()
 	p.checkLevels(theirs.draft.Image(), ours.draft.Image())
 	p.checkTopicsForKafka(ours.draft.Image())
+	p.checkSecretsForKafka(ours.draft.Image())
 	p.checkPartitions(ours.draft.Image(), found)
 	if p.Refused() {
 		return p, nil
@@ -132,6 +133,16 @@ func (p *Plan) checkTopicsForKafka(image *metadata.MetadataImage) {
 			if d, ok := configs.TopicDef(key); ok && d.Ours {
 				p.addFinding(Warning, t.Name, "sets %s, which has no effect in Apache Kafka: delete the setting", key)
 			}
+		}
+	}
+}
+
+// checkSecretsForKafka refuses the dynamic secrets that are encrypted for this node, which Kafka would take literally.
+func (p *Plan) checkSecretsForKafka(image *metadata.MetadataImage) {
+	settings := image.Configs(metadata.BrokerResource(fmt.Sprint(p.NodeID)))
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if configs.IsSealed(key, settings[key]) {
+			p.addFinding(Refusal, "metadata", "the dynamic setting %s is encrypted for kserver: move it into the node's file", key)
 		}
 	}
 }

@@ -240,7 +240,7 @@ func (d *Def) review(text string) []Remark {
 	case d.Name == keyRemoteStorage && parsed == true:
 		return []Remark{{Breaks, shown + " cannot be migrated: kserver cannot read Kafka's tiered storage"}}
 	case (d.Name == KeySchemaValidation || d.Name == ValueSchemaValidation) && parsed == true:
-		return []Remark{{Changes, shown + " has no effect until kserver.version is 2; from then on, the schemas must be in this " +
+		return []Remark{{Changes, shown + " has no effect until no node runs Kafka; from then on, the schemas must be in this " +
 			"cluster's topic " + protocol.SchemasTopic}}
 	case d.ignores(text):
 		return []Remark{{d.effectOfIgnoring(text), shown + " has no effect: " + d.Note}}

@@ -95,7 +95,7 @@ func TestReviewOverrides(t *testing.T) {
 	}{
 		{SourceTopic, "retention.ms=5", 0, ""},
 		{SourceTopic, "remote.storage.enable=true", Breaks, "cannot read Kafka's tiered storage"},
-		{SourceTopic, "confluent.value.schema.validation=true", Changes, "until kserver.version is 2"},
+		{SourceTopic, "confluent.value.schema.validation=true", Changes, "until no node runs Kafka"},
 		{SourceTopic, "confluent.value.schema.validation=false", 0, ""},
 		{SourceTopic, "preallocate=true", Informs, "has no effect"},
 		{SourceStaticBroker, "preallocate=true", 0, ""},

@@ -31,6 +31,11 @@ func Seal(value string, public *[32]byte, random io.Reader) (string, error) {
 	return sealedPrefix + base64.StdEncoding.EncodeToString(sealed), err
 }
 
+// IsSealed reports whether the value of a broker setting is a result of Seal.
+func IsSealed(key, value string) bool {
+	return MayBeSecret(key) && strings.HasPrefix(value, sealedPrefix)
+}
+
 // UseKey gives l the broker's X25519 key. Call it before the broker registers.
 func (l *Live) UseKey(key *ecdh.PrivateKey) { l.key.Store(key) }
 
@@ -46,11 +51,10 @@ func (l *Live) PublicKey() *[32]byte {
 func (l *Live) unseal(settings map[string]string) (opened map[string]string, lost []string) {
 	opened = maps.Clone(settings)
 	for _, name := range sortedKeys(settings) {
-		text, sealed := strings.CutPrefix(settings[name], sealedPrefix)
-		if !sealed || !MayBeSecret(name) {
+		if !IsSealed(name, settings[name]) {
 			continue
 		}
-		if value, ok := l.open(text); ok {
+		if value, ok := l.open(strings.TrimPrefix(settings[name], sealedPrefix)); ok {
 			opened[name] = string(value)
 		} else {
 			delete(opened, name)

@@ -20,7 +20,7 @@ const (
 )
 
 // BatchValidation is the topic key that selects header-only validation, and DefaultBatchValidation the
-// broker key with its default. Only kserver has them, from kserver.version 1 on.
+// broker key with its default. Only kserver has them.
 const (
 	BatchValidation        = "compressed.batch.validation"
 	DefaultBatchValidation = "log." + BatchValidation

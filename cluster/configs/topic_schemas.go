@@ -14,7 +14,7 @@ const (
 	keyValueStrategy      = "confluent.value.subject.name.strategy"
 )
 
-// SchemaValidationKeys lists the topic keys of schema validation. They need kserver.version 2.
+// SchemaValidationKeys lists the topic keys of schema validation.
 var SchemaValidationKeys = []string{KeySchemaValidation, ValueSchemaValidation, keyKeyStrategy, keyValueStrategy}
 
 // SubjectStrategy says under which subject the schema of a key or a value must be registered.

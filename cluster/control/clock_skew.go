@@ -31,7 +31,7 @@ func (c *clockSkew) takeTime(majorityMs int64, sent bool) {
 	switch {
 	case c.alone(), !sent && controller == nil:
 		c.cfg.Majority.TrustLocal()
-	case !sent: // the controller is Kafka or an earlier release, so only two clocks are known
+	case !sent: // the controller is Kafka, so only two clocks are known
 		c.cfg.Majority.Set(clock.Reading{Time: slices.MinFunc([]time.Time{now, controller.At(now)}, time.Time.Compare), Received: now})
 	case majorityMs != 0:
 		c.cfg.Majority.Set(clock.Reading{Time: time.UnixMilli(majorityMs), Received: now})

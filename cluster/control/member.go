@@ -176,9 +176,8 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 
 // declaredSettings returns what a broker tells the controller about its settings.
 func declaredSettings(b *configs.Broker, sealingKey *[32]byte) []metadata.FeatureRange {
-	declared := append(declaredReplication(b), metadata.DeclareLeaderRacks(),
-		metadata.DeclareWriteCaching(), metadata.DeclareUnsynced(), metadata.DeclareTime(), metadata.DeclareCuts())
-	declared = slices.Concat(declared, metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
+	declared := slices.Concat(declaredReplication(b), metadata.DeclareCapabilities(),
+		metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
 		if b.Remote.AllTopics {

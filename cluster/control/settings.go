@@ -38,13 +38,10 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 	case metadata.ResourceBroker:
 		before := image.Configs(resource)
 		shared := image.Configs(metadata.BrokerResource(""))
-		if on := configs.BalancerEnable; after[on] == "true" && before[on] != "true" && image.KServerVersion() < 1 {
+		if on := configs.BalancerEnable; after[on] == "true" && before[on] != "true" && !image.HasOwnFeatures() {
 			return balancer.ErrLevel
 		}
-		if key := configs.DefaultBatchValidation; after[key] == "header" && before[key] != "header" && image.KServerVersion() < 1 {
-			return controller.ErrBatchValidationLevel
-		}
-		if err := controller.CheckDeclared(image, before, after); err != nil {
+		if err := controller.CheckOwnSettings(image, before, after); err != nil {
 			return err
 		}
 		if err := policy.CheckLevel(image, after); err != nil {
@@ -86,10 +83,7 @@ func (r settingRules) checkTopicSettings(image *metadata.MetadataImage, name str
 	if err := controller.CheckTiering(image, name, after); err != nil {
 		return err
 	}
-	if err := controller.CheckBatchValidation(image, after); err != nil {
-		return err
-	}
-	if err := controller.CheckDeclared(image, before, after); err != nil {
+	if err := controller.CheckOwnSettings(image, before, after); err != nil {
 		return err
 	}
 	if err := controller.CheckSchemaSettings(image, name, after); err != nil {

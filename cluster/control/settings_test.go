@@ -94,11 +94,12 @@ func TestWriteCachingNeedsAllBrokers(t *testing.T) {
 	for _, upgraded := range []bool{false, true} {
 		second := metadata.Broker{ID: 2}
 		if upgraded {
-			second.Features = declaredSettings(cfg, nil)
+			second.Features = metadata.BrokerFeatures()
 		}
 		d := metadata.NewDelta(metadata.NewImage(""))
 		if err := d.ApplyAll([]metadata.Record{
-			&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1, Features: declaredSettings(cfg, nil)}},
+			&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1, Features: metadata.BrokerFeatures()}},
+			&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: metadata.KServerLevel},
 			&metadata.RegisterBrokerRecord{Broker: second}, &metadata.TopicRecord{Name: "t", ID: metadata.UUID{1}},
 			&metadata.ConfigRecord{Resource: topic, Name: "write.caching", Value: new("true")},
 		}); err != nil {
@@ -108,7 +109,7 @@ func TestWriteCachingNeedsAllBrokers(t *testing.T) {
 		for resource, key := range map[metadata.ConfigResource]string{topic: "write.caching",
 			metadata.BrokerResource(""): "log.write.caching"} {
 			err := rules.Check(image, resource, map[string]string{key: "false"})
-			if (err == nil) != upgraded || err != nil && !strings.Contains(err.Error(), "Broker 2 would ignore "+key) {
+			if (err == nil) != upgraded || err != nil && !strings.Contains(err.Error(), "Kafka, which would ignore "+key) {
 				t.Errorf("%s, upgraded %t: %v", key, upgraded, err)
 			}
 		}

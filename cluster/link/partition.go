@@ -159,11 +159,11 @@ func (l *link) inspect(p *partition) {
 		return
 	}
 	p.inspecting = true
-	failover, reset := p.of.Failover, l.m.checkUpgraded() != nil
+	failover := p.of.Failover
 	l.m.disk(p.log.Log().Dir()).Post(func() {
 		err := p.log.Open()
 		if err == nil && state == operations.MirrorSealing {
-			err = p.log.Seal(failover, reset)
+			err = p.log.Seal(failover)
 		}
 		settled := err == nil && p.log.Settled(state)
 		openTxns := len(p.log.Log().OpenTxns())

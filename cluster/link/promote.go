@@ -85,9 +85,6 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 	if err := l.m.sendCommits(t, p.commits); err != nil {
 		result.NotCopied = concat(listOf([]operations.Reason{commitsNotCarried(sentence(err))}), result.NotCopied)
 	}
-	if len(mirrors) > 0 && (l.m.image().SchemaGap() == 0 || l.m.checkUpgraded() != nil) {
-		result.NotCopied = concat(listOf([]operations.Reason{{Reason: idsUnreserved}}), result.NotCopied)
-	}
 	return result, nil
 }
 
@@ -114,9 +111,6 @@ func (p *promotion) object(topic, group, format string, args ...any) {
 func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	if p.l.State != operations.LinkActive {
 		return nil, stopf("the link is paused: resume it first")
-	}
-	if err := p.l.m.checkUpgraded(); err != nil {
-		return nil, err
 	}
 	before, err := p.observe(t)
 	if err != nil {
@@ -161,16 +155,6 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	}
 	p.omissions = merge(p.l.missingRecords(v), merge(p.omissions, after.omissions))
 	return append(mirrors, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return !p.waives(m.Name) })...), err
-}
-
-// checkUpgraded fails if a broker needs a producer reset at the cut. Some clients fail on that batch, so only a failover writes it.
-func (m *Manager) checkUpgraded() error {
-	for _, b := range m.image().Brokers() {
-		if !b.KnowsCuts() {
-			return stopf("broker %d runs an earlier release: upgrade or remove it first", b.ID)
-		}
-	}
-	return nil
 }
 
 // observe brings the topics up to date, and takes a snapshot.

@@ -18,8 +18,6 @@ import (
 const schemasOmitted = "schemas, if the source has any: copy them with kserver schema import, " +
 	"or the ids in its records are unknown here or mean other schemas"
 
-const idsUnreserved = "the source's latest schema ids, which a node of an earlier release gives again: reserve them with PUT /ids/max"
-
 var errLocalSchemas = errors.New("this cluster has schemas of its own")
 
 // surveySchemas decides whether to plan a new mirror of the source's _schemas.

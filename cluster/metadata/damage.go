@@ -11,7 +11,7 @@ import (
 )
 
 // DamageNote is the controller's note about a damaged replica. It exists from the broker's first report
-// until the new copy is in sync, and needs kserver.version 1.
+// until the new copy is in sync, and needs HasOwnFeatures.
 type DamageNote struct {
 	// Repairing means that the controller has removed the replica from the ISR and ELR, and allows the
 	// broker to fetch it again. Leader epoch Epoch began with that change.

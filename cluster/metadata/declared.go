@@ -19,9 +19,9 @@ const (
 	// heartbeatKey is declared in units of heartbeatUnit, rounded up.
 	heartbeatKey  = "broker.heartbeat.interval"
 	heartbeatUnit = 100 * time.Millisecond
-	// storeKey is declared by a broker that has an object store: as 2 or more if it checks the store's id, as 3 or more if it also keeps
-	// older recovery points, and as 4 if it also keeps deleted records.
-	storeKey = "remote.log.storage"
+	// storeKey is declared as storeLevel by a broker that has an object store. Stored registrations may have lower levels.
+	storeKey   = "remote.log.storage"
+	storeLevel = 4
 	// tiersAllKey is declared as 1 by a broker with log.remote.storage.enable=true.
 	tiersAllKey = "log.remote.storage"
 	// backsUpKey is declared as 1 by a broker that has an object store, and no value for log.remote.storage.enable.
@@ -30,21 +30,8 @@ const (
 	compactsKey = "log.compacts"
 	// registryKey is declared as 1 by a broker that serves the schema registry.
 	registryKey = "schema.registry"
-	// logEndsKey is declared as 1 by a broker that answers protocol.TagLogEnds, and as 2 if it also reports the losses
-	// of replicas that are not leader candidates.
-	logEndsKey = "reports.log.ends"
 	// inDoubtKey is declared as 1 by the controller, for a broker that has no proof of a clean shutdown.
 	inDoubtKey = "in.doubt"
-	// writeCachingKey is declared as 1 by a broker that obeys write.caching.
-	writeCachingKey = "write.caching"
-	// unsyncedKey is declared as 1 by a broker that understands protocol.TagUnsynced and protocol.TagSyncReport.
-	unsyncedKey = "takes.unsynced"
-	// drainsKey is declared as 1 by a broker that answers protocol.TagHandovers.
-	drainsKey = "drains"
-	// timeKey is declared as 1 by a broker that sends protocol.TagTime, and declares configs.Broker.SharedSettings.
-	timeKey = "sends.time"
-	// cutsKey is declared as 1 by a broker that forgets the producers below a mirror's cut.
-	cutsKey = "knows.cuts"
 	// defaultPrefix is followed by KEY=VALUE, because these values do not fit into a range.
 	defaultPrefix = "default."
 )
@@ -54,7 +41,7 @@ func Declare(key string, value int) FeatureRange {
 	return FeatureRange{Name: declaredPrefix + key, Max: int16(min(value, math.MaxInt16))}
 }
 
-// Declared returns a setting that the broker has declared. Kafka's brokers and early releases declare none.
+// Declared returns a setting that the broker has declared. Kafka's brokers declare none.
 func (b *Broker) Declared(key string) (value int, ok bool) {
 	f, ok := b.feature(declaredPrefix + key)
 	return int(f.Max), ok && f.Max > 0
@@ -66,6 +53,15 @@ func (b *Broker) DeclaredMinISR() int {
 		return int(f.Max)
 	}
 	return 1
+}
+
+// DeclareCapabilities returns the flags without which a node of 0.8.0 takes this broker for Kafka, and so does without leases, handovers
+// and comparisons of logs. This release asks RunsKafka instead, so the next one need not send them.
+func DeclareCapabilities() []FeatureRange {
+	return []FeatureRange{
+		Declare("reports.log.ends", 2), Declare("drains", 1), Declare("takes.unsynced", 1), Declare("sends.time", 1),
+		Declare("knows.cuts", 1), Declare("move.rates", 1), Declare("write.caching", 1), Declare(LeaderRacksKey, 1),
+	}
 }
 
 // DeclareHeartbeat returns the feature range that declares broker.heartbeat.interval.ms.
@@ -83,19 +79,7 @@ func (b *Broker) DeclaredHeartbeat() (interval time.Duration, ok bool) {
 }
 
 // DeclareStore returns the feature range that declares that remote.log.storage.url is set.
-func DeclareStore() FeatureRange { return Declare(storeKey, 4) }
-
-// EndsHistory reports whether the broker has a store, and runs a release that gives up the older recovery points.
-func (b *Broker) EndsHistory() bool {
-	level, hasStore := b.Declared(storeKey)
-	return hasStore && level < 3
-}
-
-// DropsDeleted reports whether the broker has a store, and runs a release that keeps deleted records only for recovery points.
-func (b *Broker) DropsDeleted() bool {
-	level, hasStore := b.Declared(storeKey)
-	return hasStore && level < 4
-}
+func DeclareStore() FeatureRange { return Declare(storeKey, storeLevel) }
 
 // HasStore reports whether the broker has declared an object store.
 func (b *Broker) HasStore() bool {
@@ -130,21 +114,6 @@ func (b *Broker) CompactsByDefault() bool {
 	return ok
 }
 
-// DeclareLogEnds returns the feature range that declares that the broker reports its log ends when it is asked.
-func DeclareLogEnds() FeatureRange { return Declare(logEndsKey, 2) }
-
-// ReportsLogEnds reports whether the broker has declared that.
-func (b *Broker) ReportsLogEnds() bool {
-	_, ok := b.Declared(logEndsKey)
-	return ok
-}
-
-// ReportsAllLosses reports whether the broker's loss report covers all its replicas.
-func (b *Broker) ReportsAllLosses() bool {
-	level, _ := b.Declared(logEndsKey)
-	return level >= 2
-}
-
 // DeclareInDoubt returns the feature range with which the controller declares that it compares the broker's logs with
 // others before it elects them.
 func DeclareInDoubt() FeatureRange { return Declare(inDoubtKey, 1) }
@@ -152,48 +121,6 @@ func DeclareInDoubt() FeatureRange { return Declare(inDoubtKey, 1) }
 // InDoubt reports whether the controller has declared that.
 func (b *Broker) InDoubt() bool {
 	_, ok := b.Declared(inDoubtKey)
-	return ok
-}
-
-// DeclareWriteCaching returns the feature range that declares that the broker obeys write.caching.
-func DeclareWriteCaching() FeatureRange { return Declare(writeCachingKey, 1) }
-
-// DeclareLeaderRacks returns the feature range that declares that the broker's release obeys LeaderRacksKey.
-func DeclareLeaderRacks() FeatureRange { return Declare(LeaderRacksKey, 1) }
-
-// DeclareUnsynced returns the feature range that declares that the broker's followers may fetch while they sync.
-func DeclareUnsynced() FeatureRange { return Declare(unsyncedKey, 1) }
-
-// TakesUnsynced reports whether the broker has declared that.
-func (b *Broker) TakesUnsynced() bool {
-	_, ok := b.Declared(unsyncedKey)
-	return ok
-}
-
-// DeclareDrains returns the feature range that declares that the broker drains a partition when it is asked.
-func DeclareDrains() FeatureRange { return Declare(drainsKey, 1) }
-
-// Drains reports whether the broker has declared that.
-func (b *Broker) Drains() bool {
-	_, ok := b.Declared(drainsKey)
-	return ok
-}
-
-// DeclareTime returns the feature range that declares that the broker's heartbeats have its time.
-func DeclareTime() FeatureRange { return Declare(timeKey, 1) }
-
-// SendsTime reports whether the broker has declared that.
-func (b *Broker) SendsTime() bool {
-	_, ok := b.Declared(timeKey)
-	return ok
-}
-
-// DeclareCuts returns the feature range that declares that the broker needs no producer reset at a promotion.
-func DeclareCuts() FeatureRange { return Declare(cutsKey, 1) }
-
-// KnowsCuts reports whether the broker has declared that.
-func (b *Broker) KnowsCuts() bool {
-	_, ok := b.Declared(cutsKey)
 	return ok
 }
 
@@ -206,10 +133,11 @@ func DeclareDefaults(settings map[string]string) (declared []FeatureRange) {
 	return declared
 }
 
-// DeclaresDefaults reports whether the broker's release declares the settings from which topics inherit.
+// DeclaresDefaults reports whether the registration has the settings from which topics inherit. Kafka's lack them, and so may
+// a stored one of a broker that has not started since an upgrade.
 func (b *Broker) DeclaresDefaults() bool {
 	f, _ := b.feature(KServerFeature)
-	return f.Max >= PolicyLevel
+	return f.Max >= KServerLevel
 }
 
 // DeclaredDefaults returns the settings of DeclareDefaults.
@@ -238,19 +166,22 @@ func (m *MetadataImage) ServesSchemaRegistry() bool {
 	return false
 }
 
-// RunsKafka reports whether the broker is Apache Kafka. A kserver broker either supports kserver.version
-// or, in the releases before that feature, a single metadata.version, whereas Kafka supports a range.
+// RunsKafka reports whether the broker is Apache Kafka. A kserver broker supports kserver.version
+// or, in a stored registration from before that feature, a single metadata.version, whereas Kafka supports a range.
 func (b *Broker) RunsKafka() bool {
 	_, own := b.feature(KServerFeature)
 	versions, ok := b.feature(MetadataVersionFeature)
 	return !own && (!ok || versions.Min < versions.Max)
 }
 
-// EarlyRelease reports whether the broker runs an early kserver release that declares no settings.
-func (b *Broker) EarlyRelease() bool {
-	_, declares := b.Declared(heartbeatKey)
-	_, followsQuorum := b.feature(kraftFeature)
-	return !declares && followsQuorum && !b.RunsKafka()
+// KafkaBroker returns a registered broker that runs Apache Kafka, if there is one.
+func (m *MetadataImage) KafkaBroker() (id int32, found bool) {
+	for _, b := range m.Brokers() {
+		if b.RunsKafka() {
+			return b.ID, true
+		}
+	}
+	return 0, false
 }
 
 func (b *Broker) feature(name string) (FeatureRange, bool) { return FindFeature(b.Features, name) }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"kserver/protocol"
 )
 
 // The features that this release supports, and their levels.
@@ -23,14 +25,13 @@ const (
 	DeadLetterShareVersion = 2
 	// StreamsFeature enables streams groups (KIP-1071).
 	StreamsFeature = "streams.version"
-	// KServerFeature is kserver's own feature. It guards the metadata and the requests between nodes that earlier
-	// releases and Apache Kafka would ignore or misread. Level 1 has node states, balancing, self-repair and
-	// header-only validation. Level 2 has tiered storage and schema validation. Level 3 has cluster links and the topic policy.
-	KServerFeature        = "kserver.version"
-	TieredStorageLevel    = 2
-	SchemaValidationLevel = 2
-	LinkLevel             = 3
-	PolicyLevel           = 3
+	// KServerFeature guards the metadata and the requests that Apache Kafka would ignore or misread. A cluster that comes from
+	// Kafka has level 0, until no node runs Kafka and the controller raises it to KServerLevel.
+	KServerFeature = "kserver.version"
+	KServerLevel   = 3
+	// OwnFeaturesLevel is the lowest level at which a cluster may have tiered topics. A stored level below KServerLevel lasts only
+	// until a controller of this release is active.
+	OwnFeaturesLevel = 2
 	// kraftFeature is 1 in a dynamic quorum (KIP-853). Kafka stores its level outside the metadata records.
 	kraftFeature = "kraft.version"
 )
@@ -45,7 +46,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: GroupFeature, Min: 0, Max: 1},
 		{Name: StreamsFeature, Min: 0, Max: 1},
 		{Name: ShareFeature, Min: 0, Max: DeadLetterShareVersion},
-		{Name: KServerFeature, Min: 0, Max: LinkLevel},
+		{Name: KServerFeature, Min: 0, Max: KServerLevel},
 	}
 }
 
@@ -61,7 +62,7 @@ var initialLevels = []struct {
 	{StreamsFeature, 1, 29},
 	{ShareFeature, 1, 28},
 	{ShareFeature, DeadLetterShareVersion, 31},
-	{KServerFeature, LinkLevel, MinMetadataVersion},
+	{KServerFeature, KServerLevel, MinMetadataVersion},
 }
 
 // InitialFeatures returns the records that finalize the features of a new cluster with the given metadata.version.
@@ -93,6 +94,20 @@ func FindFeature(features []FeatureRange, name string) (FeatureRange, bool) {
 
 // KServerVersion returns the finalized level of KServerFeature.
 func (m *MetadataImage) KServerVersion() int16 { return m.features[KServerFeature] }
+
+// HasOwnFeatures reports whether the cluster may use what KServerFeature guards.
+func (m *MetadataImage) HasOwnFeatures() bool { return m.KServerVersion() >= OwnFeaturesLevel }
+
+// CheckOwnFeatures refuses something, with the given code, unless HasOwnFeatures is true.
+func (m *MetadataImage) CheckOwnFeatures(code protocol.ErrorCode, what string) *protocol.Error {
+	if m.HasOwnFeatures() {
+		return nil
+	}
+	return protocol.Errorf(code, "%s %s.", what, NeedsOwnFeatures)
+}
+
+// NeedsOwnFeatures ends a sentence about something that waits for HasOwnFeatures.
+const NeedsOwnFeatures = "is not available until all nodes run kserver, and none runs Apache Kafka"
 
 // BrokerFeatures returns the features that a broker registers: SupportedFeatures plus kraft.version 1,
 // because a broker can also follow a dynamic quorum (KIP-853).

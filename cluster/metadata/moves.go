@@ -8,7 +8,7 @@ import (
 )
 
 // MoveNote tells the brokers how to copy the new replicas of a partition. The controller writes it when a move
-// starts, and removes it when the move has ended. It needs kserver.version 1.
+// starts, and removes it when the move has ended. It needs HasOwnFeatures.
 type MoveNote struct {
 	// Rate replaces replica.move.throttled.rate for this move, unless it is 0.
 	Rate int64 `json:"rate,omitempty"`
@@ -45,17 +45,10 @@ func (m *MetadataImage) SetMoveNote(id PartitionID, note MoveNote) []Record {
 	return []Record{r}
 }
 
-const moveRatesKey = "move.rates"
-
-// DeclareMoveRates returns the feature range that declares that the broker obeys MoveNote.Rate.
-func DeclareMoveRates() FeatureRange { return Declare(moveRatesKey, 1) }
-
-// HasMoveRates reports whether a move can have its own rate: every broker obeys it.
+// HasMoveRates reports whether a move can have its own rate, which Kafka's brokers would ignore.
 func (m *MetadataImage) HasMoveRates() bool {
-	return m.KServerVersion() >= 1 && !slices.ContainsFunc(m.Brokers(), func(b *Broker) bool {
-		_, ok := b.Declared(moveRatesKey)
-		return !ok
-	})
+	_, mixed := m.KafkaBroker()
+	return m.HasOwnFeatures() && !mixed
 }
 
 // Unbuilt returns the replicas that were created again because their disk has failed, and have not caught up yet.

@@ -23,7 +23,7 @@ const (
 // nodeStates holds one note for each node that is not in service, named by the node id.
 var nodeStates = ConfigResource{Type: ResourceNotes, Name: "nodes"}
 
-// NodeStateRecord returns the record that sets the state of a node. It needs kserver.version 1.
+// NodeStateRecord returns the record that sets the state of a node. It needs HasOwnFeatures.
 func NodeStateRecord(id int32, state NodeState) Record {
 	r := &ConfigRecord{Resource: nodeStates, Name: strconv.Itoa(int(id))}
 	if state != NodeInService {

@@ -25,7 +25,7 @@ func (s SoleLeader) IsLast(p *Partition) bool {
 // crashed, and yet its replica is a leader candidate that is not in doubt.
 func (m *MetadataImage) TrustsNote(p *Partition, broker int32) bool {
 	b, registered := m.Broker(broker)
-	return registered && b.InDoubt() && b.ReportsLogEnds() && p.MayBeComplete(broker) && !slices.Contains(p.LastKnownELR, broker)
+	return registered && b.InDoubt() && !b.RunsKafka() && p.MayBeComplete(broker) && !slices.Contains(p.LastKnownELR, broker)
 }
 
 // EncodeSoleLeaders adds notes to the tags of a registration.

@@ -40,7 +40,7 @@ func (m *MetadataImage) StoreID() string {
 	if id := noteStoreID.in(m); id != "" {
 		return id
 	}
-	if m.KServerVersion() < TieredStorageLevel {
+	if !m.HasOwnFeatures() {
 		return ""
 	}
 	if slices.ContainsFunc(m.Brokers(), func(b *Broker) bool { level, _ := b.Declared(storeKey); return level == 1 }) {

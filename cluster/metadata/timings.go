@@ -100,7 +100,7 @@ type SlowPart struct {
 func (s SlowPart) IsLink() bool { return s.Dir.IsZero() }
 
 // SlowCPU returns the part that stands beside the other slow parts of a broker if a lack of CPU explains them. Its Dir is one of the
-// ids that Kafka reserves, so no replica is there, and earlier releases pass it on like any other directory.
+// ids that Kafka reserves, so no replica is there.
 func SlowCPU(broker int32) SlowPart { return SlowPart{broker, UUID{15: 99}} }
 
 // SlowSet lists the parts that the controller has found to be far slower than their peers. The controller sends it
@@ -126,12 +126,12 @@ func (s SlowSet) Holds(p *Partition, broker int32) bool {
 
 // Excludes reports whether a replica belongs outside the ISR of p, the partition id. It must be slow, and the ISR must have enough
 // members that are not. It stays if a reassignment or a repair waits for it, if the others share one rack that it is not in, or if
-// the leader is of a release that would wait for it anyway. The controller and the leader both apply this rule.
+// the leader runs Kafka, which would wait for it anyway. The controller and the leader both apply this rule.
 func (s SlowSet) Excludes(image *MetadataImage, id PartitionID, p *Partition, broker int32, minISR int) bool {
 	if !s.Holds(p, broker) || slices.Contains(p.Adding, broker) || len(p.Adding) < len(p.Removing) {
 		return false
 	}
-	if leader, ok := image.Broker(p.Leader); ok && !leader.TakesUnsynced() {
+	if leader, ok := image.Broker(p.Leader); ok && leader.RunsKafka() {
 		return false
 	}
 	if slices.ContainsFunc(p.Replicas, func(other int32) bool { return other != broker && image.Damaged(id.TopicID, id.Index, other) }) {

@@ -35,14 +35,14 @@ func TestSlowReplicaIsExcluded(t *testing.T) {
 		minISR int
 		want   bool
 	}{
-		"two others remain":        {Partition{ISR: ids{1, 2, 3}}, 1, true},
-		"one other remains":        {Partition{ISR: ids{1, 2}}, 1, false},
-		"the third is slow":        {Partition{ISR: ids{1, 2, 4}}, 1, false},
-		"below min ISR":            {Partition{ISR: ids{1, 2, 3}}, 3, false},
-		"it is being added":        {Partition{ISR: ids{2, 3}, Adding: ids{1}}, 1, false},
-		"it is being replaced":     {Partition{ISR: ids{2, 3}, Adding: ids{4}, Removing: ids{1}}, 1, true},
-		"an earlier release leads": {Partition{Leader: 3, ISR: ids{1, 2, 3}}, 1, false},
-		"the factor shrinks":       {Partition{ISR: ids{2, 3}, Removing: ids{4}}, 1, false},
+		"two others remain":    {Partition{ISR: ids{1, 2, 3}}, 1, true},
+		"one other remains":    {Partition{ISR: ids{1, 2}}, 1, false},
+		"the third is slow":    {Partition{ISR: ids{1, 2, 4}}, 1, false},
+		"below min ISR":        {Partition{ISR: ids{1, 2, 3}}, 3, false},
+		"it is being added":    {Partition{ISR: ids{2, 3}, Adding: ids{1}}, 1, false},
+		"it is being replaced": {Partition{ISR: ids{2, 3}, Adding: ids{4}, Removing: ids{1}}, 1, true},
+		"Kafka leads":          {Partition{Leader: 3, ISR: ids{1, 2, 3}}, 1, false},
+		"the factor shrinks":   {Partition{ISR: ids{2, 3}, Removing: ids{4}}, 1, false},
 	} {
 		c.p.Replicas = all
 		if got := (SlowSet{{Broker: 1}, {Broker: 4}}).Excludes(image, PartitionID{}, &c.p, 1, c.minISR); got != c.want {

@@ -7,7 +7,7 @@ func noteUnclean(id PartitionID) note {
 	return note{id.TopicID.String(), "unclean." + strconv.Itoa(int(id.Index))}
 }
 
-// UncleanElectionRecord returns the record that notes an unclean election. It needs kserver.version 1.
+// UncleanElectionRecord returns the record that notes an unclean election. It needs HasOwnFeatures.
 func UncleanElectionRecord(id PartitionID, leaderEpoch int32) Record {
 	return noteUnclean(id).setInt(int64(leaderEpoch))
 }
@@ -16,7 +16,7 @@ func UncleanElectionRecord(id PartitionID, leaderEpoch int32) Record {
 // the controllers keep no notes, and across a recovery of the quorum.
 func (m *MetadataImage) CleanSince(id PartitionID, leaderEpoch int32) bool {
 	t, ok := m.TopicByID(id.TopicID)
-	if !ok || m.KServerVersion() < 1 || t.Partitions[id.Index].LeaderEpoch/RecoveryEpochGap > leaderEpoch/RecoveryEpochGap {
+	if !ok || !m.HasOwnFeatures() || t.Partitions[id.Index].LeaderEpoch/RecoveryEpochGap > leaderEpoch/RecoveryEpochGap {
 		return false
 	}
 	return !m.UncleanSince(id, leaderEpoch)

@@ -37,12 +37,11 @@ func InUse(image *metadata.MetadataImage) bool {
 	return false
 }
 
-// CheckLevel refuses new broker settings with a policy while a node may run a release that would ignore it.
+// CheckLevel refuses new broker settings with a policy while a node may run Kafka, which would ignore it.
 func CheckLevel(image *metadata.MetadataImage, settings map[string]string) *protocol.Error {
 	for key, value := range settings {
-		if configs.IsPolicyKey(key) && value != shared(image)[key] && image.KServerVersion() < metadata.PolicyLevel {
-			return protocol.Errorf(protocol.InvalidConfig, "A topic policy needs %[1]s=%[2]d. When all nodes run this release, run: "+
-				"kserver cluster features %[1]s=%[2]d", metadata.KServerFeature, metadata.PolicyLevel)
+		if configs.IsPolicyKey(key) && value != shared(image)[key] {
+			return image.CheckOwnFeatures(protocol.InvalidConfig, "A topic policy")
 		}
 	}
 	return nil

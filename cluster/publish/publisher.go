@@ -67,10 +67,10 @@ type Publisher struct {
 	cfg Config
 	// coordinators are the state machines on internal topics, by topic.
 	coordinators map[string]shards
-	warnOfACLs   bool  // there is no authorizer, and the warning about unenforced ACLs was not logged yet
-	level        int16 // of kserver.version, as last published to the broker
-	tiering      bool  // StartTiering was called
-	started      bool  // the first Publish, which carries the full image, has begun
+	warnOfACLs   bool // there is no authorizer, and the warning about unenforced ACLs was not logged yet
+	ownFeatures  bool // MetadataImage.HasOwnFeatures, as last published to the broker
+	tiering      bool // StartTiering was called
+	started      bool // the first Publish, which carries the full image, has begun
 	// onLostDisk holds the replicas that were in a log directory listed in lost.log.dirs.
 	onLostDisk map[engine.TopicPartition]bool
 	// missingDirs holds the log directories that the metadata knows and the startup did not find.
@@ -188,12 +188,12 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	for _, err := range ignored {
 		p.cfg.Logger.Warn("ignoring a topic setting", "topic", t.Name, "err", err)
 	}
-	if cfg.Schemas.Enabled() && image.KServerVersion() < metadata.SchemaValidationLevel {
-		p.cfg.Logger.Warn("not validating the schemas of a topic: that needs kserver.version 2", "topic", t.Name)
+	if cfg.Schemas.Enabled() && !image.HasOwnFeatures() {
+		p.cfg.Logger.Warn("not validating the schemas of a topic: that "+metadata.NeedsOwnFeatures, "topic", t.Name)
 		cfg.Schemas = configs.SchemaValidation{}
 	}
-	// Coordinators must be able to replay their topics, and brokers of earlier releases to compact every batch.
-	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !t.Internal && image.KServerVersion() >= 1
+	// Coordinators must be able to replay their topics, and Kafka's brokers to compact every batch.
+	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !t.Internal && image.HasOwnFeatures()
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
 	cfg.Log.RetentionHeldUntil = p.retentionHeldUntil(image, t, cfg.Log.RetentionMs)
 	p.cfg.Minimum.Load().Raise(&cfg.Log, t.Configs)

@@ -40,14 +40,14 @@ func (p *Publisher) applyMinimum(d *metadata.Delta, image *metadata.MetadataImag
 	return changed
 }
 
-// applyLevel notes the level of kserver.version, on which header-only validation and schema validation depend,
-// and reports whether it has changed. newSettings is true if the broker's settings may have changed.
+// applyLevel notes whether the cluster has its own features, on which header-only validation and schema validation depend,
+// and reports whether that has changed. newSettings is true if the broker's settings may have changed.
 func (p *Publisher) applyLevel(image *metadata.MetadataImage, newSettings bool) (changed bool) {
-	level := image.KServerVersion()
-	changed, p.level = level != p.level, level
-	if level < 1 && (changed || newSettings) {
+	changed = image.HasOwnFeatures() != p.ownFeatures
+	p.ownFeatures = image.HasOwnFeatures()
+	if !p.ownFeatures && (changed || newSettings) {
 		if defaults, _ := configs.ResolveStored(p.cfg.Live.Current(), "", nil); defaults.Log.HeaderOnly {
-			p.cfg.Logger.Warn("validating all records: " + configs.DefaultBatchValidation + "=header needs kserver.version 1")
+			p.cfg.Logger.Warn("validating all records: " + configs.DefaultBatchValidation + "=header " + metadata.NeedsOwnFeatures)
 		}
 	}
 	return changed

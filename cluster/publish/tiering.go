@@ -14,7 +14,7 @@ import (
 
 // startTiering starts the use of the object store, once, when the cluster's level allows tiered topics.
 func (p *Publisher) startTiering(image *metadata.MetadataImage) {
-	if p.cfg.Tier != nil && !p.tiering && image.KServerVersion() >= metadata.TieredStorageLevel {
+	if p.cfg.Tier != nil && !p.tiering && image.HasOwnFeatures() {
 		p.tiering = true
 		p.cfg.StartTiering(image)
 	}
@@ -29,7 +29,7 @@ func (p *Publisher) applyTiering(before, t *metadata.Topic, cfg *configs.Topic, 
 		})
 	} else if cfg.Log.Tiered && (before == nil || !configs.Tiered(before.Configs)) {
 		p.cfg.Logger.Warn("a topic has remote.storage.enable, but this broker uploads nothing and ignores local retention: "+
-			"set "+configs.RemoteURL+", and raise kserver.version if it is below 2", "topic", t.Name)
+			"set "+configs.RemoteURL+", and replace any node that runs Apache Kafka", "topic", t.Name)
 	}
 }
 

@@ -29,11 +29,11 @@ func withSlowSync(t *testing.T, prepare func(*simulation)) (s *simulation, leade
 }
 
 func TestFollowerFetchesWhileItSyncs(t *testing.T) {
-	earlierRelease := func(s *simulation) {
+	kafkaLeads := func(s *simulation) {
 		b, _ := s.image.Broker(1)
 		s.change(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1, Epoch: b.Epoch}})
 	}
-	for fetched, prepare := range map[int64]func(*simulation){6: func(*simulation) {}, 2: earlierRelease} {
+	for fetched, prepare := range map[int64]func(*simulation){6: func(*simulation) {}, 2: kafkaLeads} {
 		s, leader, follower := withSlowSync(t, prepare)
 		for range 5 {
 			s.produce(0)

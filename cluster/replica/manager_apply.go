@@ -155,7 +155,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	} else if s.Log.Compact && s.Image != nil {
 		own, registered := s.Image.Broker(m.cfg.NodeID)
 		leader, led := s.Image.Broker(to.Leader)
-		l.Crashed = registered && own.InDoubt() && led && leader.SendsTime() // an older leader could never clear the suspicion
+		l.Crashed = registered && own.InDoubt() && led && !leader.RunsKafka() // Kafka never clears the suspicion
 		l.LeaderDamaged = s.Image.Damaged(p.TopicID(), index, to.Leader)
 	}
 	if shared == nil || *shared != l {

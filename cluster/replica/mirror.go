@@ -212,8 +212,8 @@ func (m *Mirror) coverEmptyEnd() (recordbatch.Batch, error) {
 	return recordbatch.NewTxnMarker(m.m.cfg.Clock.Now().UnixMilli(), math.MaxInt64, 0, recordbatch.TxnMarker{})
 }
 
-// Seal aborts the open transactions, and with reset appends a producer reset. It blocks on the disk.
-func (m *Mirror) Seal(failover, reset bool) error {
+// Seal aborts the open transactions. It blocks on the disk.
+func (m *Mirror) Seal(failover bool) error {
 	if err := m.Open(); err != nil {
 		return err
 	}
@@ -231,9 +231,6 @@ func (m *Mirror) Seal(failover, reset bool) error {
 			return err
 		}
 		batches = append(batches, marker...)
-	}
-	if reset && end > 0 {
-		batches = append(batches, recordbatch.NewProducerReset(0)...)
 	}
 	err := m.settleStart()
 	if err == nil && failover && batches == nil {

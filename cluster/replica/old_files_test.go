@@ -142,7 +142,7 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := compactedTopic{simulate(t, 1, 3, 1)}
-			s.change(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: 1})
+			s.change(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: metadata.KServerLevel})
 			s.run(100 * time.Millisecond)
 			for i := range 5 {
 				if i == 2 {

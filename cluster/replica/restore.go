@@ -151,7 +151,7 @@ func (r *Restoration) Unused(image *metadata.MetadataImage) bool {
 	r.mu.Lock()
 	served := r.served
 	r.mu.Unlock()
-	electionsNoted := image.KServerVersion() >= metadata.TieredStorageLevel
+	electionsNoted := image.HasOwnFeatures()
 	return served && electionsNoted && r.log.LogEndOffset() == 0 && r.Leadership().RestoreTo == 0 && !r.Lost(image)
 }
 

@@ -81,7 +81,7 @@ type simNode struct {
 
 var testID = [16]byte{1}
 
-var simFeatures = []metadata.FeatureRange{metadata.DeclareUnsynced()}
+var simFeatures = metadata.BrokerFeatures()
 
 func simulate(t *testing.T, seed uint64, brokers, partitions int) *simulation {
 	c := clock.NewManual(time.Unix(1_700_000_000, 0))

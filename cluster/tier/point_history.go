@@ -39,11 +39,6 @@ func (p *points) retention() time.Duration {
 	return p.m.cfg.Retention(min(operations.DefaultBackupRetention, p.m.cfg.Grace()))
 }
 
-// anyBroker reports whether f is true for a registered broker.
-func (p *points) anyBroker(f func(*metadata.Broker) bool) bool {
-	return slices.ContainsFunc(p.m.cfg.Image().Brokers(), f)
-}
-
 // noteLimits watches what the settings of a topic keep, so that the last point before a snapshot keeps less is not thinned out.
 // It returns the limits that the change has lowered. Manager.mu is held.
 func (m *Manager) noteLimits(topic metadata.UUID, after retention.Limits) retention.Limits {

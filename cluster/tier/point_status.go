@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
 	"kserver/protocol/operations"
 )
@@ -18,10 +17,8 @@ func (p *points) status() (s *operations.RecoveryPoint, overdue time.Duration) {
 		return nil, 0
 	}
 	s = &operations.RecoveryPoint{NoHistory: !p.keepsHistory.Load()}
-	if !p.anyBroker((*metadata.Broker).EndsHistory) {
-		s.RetentionMs = p.retention().Milliseconds()
-	}
-	s.KeepsDeleted = s.RetentionMs > 0 && !p.anyBroker((*metadata.Broker).DropsDeleted)
+	s.RetentionMs = p.retention().Milliseconds()
+	s.KeepsDeleted = s.RetentionMs > 0
 	age, interval := p.now().Sub(p.m.started), p.m.pointInterval()
 	if known.Safe != nil {
 		s.Taken, age, interval = known.Safe.Taken, max(0, p.now().Sub(known.Safe.Taken)), known.Safe.Interval

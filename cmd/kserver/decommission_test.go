@@ -10,6 +10,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/cli"
+	"kserver/cluster/adopt/mixedtest"
 	"kserver/cluster/configs"
 	"kserver/protocol/operations"
 )
@@ -92,20 +93,28 @@ func TestDecommission(t *testing.T) {
 	c.says("kserver cluster add 4", words("cluster decommission 4 --cancel")...)
 }
 
+// startBesideKafka is startCluster for a cluster that has a Kafka broker, which is down, and so lacks kserver's own features.
+func startBesideKafka(t *testing.T) *testCluster {
+	dir := t.TempDir()
+	startCluster(t, configs.FlagSetting("log.dirs", dir)).stop[1]()
+	if err := mixedtest.AddKafka(dir); err != nil {
+		t.Fatal(err)
+	}
+	return startCluster(t, configs.FlagSetting("log.dirs", dir))
+}
+
 func TestDrain(t *testing.T) {
 	t.Parallel()
-	for _, level := range []string{"1", "0"} {
-		c := startCluster(t)
+	for hasStates, c := range map[bool]*testCluster{true: startCluster(t), false: startBesideKafka(t)} {
 		c.start(2, "broker")
-		c.run(exitOK, "cluster", "features", "kserver.version="+level, "--downgrade")
 		c.run(exitOK, words("topic create t -p 4 -r 1")...)
 		c.prints("node 2 has no partitions left\n", words("cluster drain 2 --throttle 10MiB")...)
 		c.isEmpty(2)
-		if level == "1" {
+		if hasStates {
 			c.fails(client.ExitFailed, "a broker is draining", words("topic create wide -r 2")...)
 		} else {
 			c.says("node 2 can get new partitions until it is stopped", words("cluster drain 2")...)
-			c.fails(client.ExitUnsupported, "kserver cluster features kserver.version=1", words("cluster maintenance 2")...)
+			c.fails(client.ExitUnsupported, "Apache Kafka", words("cluster maintenance 2")...)
 		}
 		c.prints("node 2 is not draining\n", words("cluster drain 2 --cancel")...)
 		c.run(exitOK, words("topic create wide -r 2")...)
@@ -117,8 +126,7 @@ func TestDrain(t *testing.T) {
 // A cluster that still has Kafka's feature levels cannot compare the settings of all its brokers.
 func TestMoveToAShorterRetentionIsRefused(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	c.run(exitOK, words("cluster features kserver.version=0 --downgrade")...)
+	c := startBesideKafka(t)
 	c.start(2, "broker", configs.FlagSetting("log.retention.hours", "2000"))
 	c.run(exitOK, words("topic create t -r 1")...)
 	c.run(exitOK, words("partition reassign t --to 2")...)

@@ -26,7 +26,6 @@ func TestMirrorRefusesChanges(t *testing.T) {
 		"link create prod --topics x --source " + address:               "exists already",
 		"link create self --topics x --source " + own:                   "the source is this cluster",
 		"link create file --topics x --source-config ../old.properties": "without a directory",
-		"cluster features --downgrade kserver.version=2":                "has a link",
 	} {
 		if code, stdout, stderr := u.execute(words(line)...); code == exitOK || !strings.Contains(stdout+stderr, says) {
 			t.Errorf("%s: exit code %d, and not %q:\n%s%s", line, code, says, stdout, stderr)

@@ -249,11 +249,7 @@ func TestPolicyInCommands(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("log.dirs", dir))}}
 	u.run(exitOK, words("topic create old -c retention.ms=5000000")...)
 	const policy = "config set broker default topic.policy.protected=old topic.policy.allowed.configs=retention.ms:..1000"
-	u.run(exitOK, words("cluster features kserver.version=2 --downgrade")...)
-	u.contains(exitFailed, policy, "needs kserver.version=3")
-	u.run(exitOK, words("cluster features kserver.version=3")...)
 	u.run(exitOK, words(policy)...)
-	u.contains(exitFailed, "cluster features kserver.version=2 --downgrade", "has a topic policy")
 	u.contains(exitFailed, "config set broker 1 topic.policy.protected=", "only at default cluster level")
 
 	u.run(exitOK, words("config set topic old segment.ms=5000")...)

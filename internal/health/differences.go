@@ -23,6 +23,6 @@ func (e *evaluation) judgeDifferences() {
 	}
 	if len(e.Uncompared) > 0 {
 		h.Unchecked = append(h.Unchecked,
-			fmt.Sprintf("the clocks and some settings of the brokers %v: they run Kafka or an earlier release", e.Uncompared))
+			fmt.Sprintf("the clocks and some settings of the brokers %v: they run Kafka", e.Uncompared))
 	}
 }

@@ -16,7 +16,7 @@ func (b *Balancer) Alter(changes *elect.Plan, req operations.AlterBalancer) (
 	image := changes.Image
 	own := image.BalancerNotes()
 	switch {
-	case image.KServerVersion() < 1:
+	case !image.HasOwnFeatures():
 		return nil, nil, ErrLevel
 	case (req.Action == operations.Unpin) != (len(req.Topics) > 0):
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "The action %s, and no other, needs topics.", operations.Unpin)
@@ -61,6 +61,5 @@ func unpin(image *metadata.MetadataImage, topics []string) (records []metadata.R
 	return records, nil
 }
 
-// ErrLevel refuses to let the balancer move replicas below kserver.version 1.
-var ErrLevel = protocol.Errorf(protocol.InvalidRequest,
-	"The balancer needs %s=1. When all nodes run this release, run: kserver cluster features kserver.version=1", metadata.KServerFeature)
+// ErrLevel refuses to let the balancer move replicas while the cluster lacks kserver's own features.
+var ErrLevel = protocol.Errorf(protocol.InvalidRequest, "The balancer %s.", metadata.NeedsOwnFeatures)

@@ -93,7 +93,7 @@ func (b *Balancer) observeBrokers() {
 	notes := image.BalancerNotes()
 	s := situation{settings: b.cfg.Settings(), once: notes.Has(noteOnce), sized: true}
 	s.spread = s.once || notes.Has(noteSpread)
-	s.enabled = image.KServerVersion() >= 1 &&
+	s.enabled = image.HasOwnFeatures() &&
 		(s.once || s.settings.Enable == "true" || s.settings.Enable == "auto" && notes.Has(noteOnByDefault))
 
 	ids := b.updatePresence()

@@ -20,7 +20,7 @@ func CheckMoveRate(image *metadata.MetadataImage, rate int64) *protocol.Error {
 	case rate < 0:
 		return protocol.Errorf(protocol.InvalidRequest, "The rate of a move must be positive.")
 	case rate > 0 && !image.HasMoveRates():
-		return protocol.Errorf(protocol.UnsupportedVersion, "A move can have its own rate only when all brokers run this release.")
+		return protocol.Errorf(protocol.UnsupportedVersion, "A move can have its own rate only when no node runs Apache Kafka.")
 	}
 	return nil
 }
@@ -38,7 +38,7 @@ func NoteReassignment(
 	_, p := image.Partition(id)
 	before := image.MoveNote(id)
 	note := metadata.MoveNote{Rate: rate, Dirs: map[int32]metadata.UUID{}, Rebuilt: image.Unbuilt(id, p)}
-	if image.KServerVersion() < 1 || !p.Reassigning() && slices.Equal(p.Replicas, target) {
+	if !image.HasOwnFeatures() || !p.Reassigning() && slices.Equal(p.Replicas, target) {
 		return nil
 	}
 	if rate == 0 && Continues(p, target) {

@@ -44,7 +44,7 @@ func (b *Balancer) updateNotes(changes *elect.Plan) (records []metadata.Record) 
 		b.cfg.Logger.Info("the balancer has carried out its plan")
 		records = append(records, own.Remove(noteOnce))
 	}
-	if b.plan == nil || image.KServerVersion() < 1 { // only a plan finds the unregistered brokers that have replicas
+	if b.plan == nil || !image.HasOwnFeatures() { // only a plan finds the unregistered brokers that have replicas
 		return records
 	}
 	records = append(records, b.updateSpread(image)...)
@@ -126,7 +126,7 @@ func (p *Pinning) mark(t *metadata.Topic, note string, first, end int32, member 
 
 // Records returns the notes that change.
 func (p *Pinning) Records() (records []metadata.Record) {
-	if p.image.KServerVersion() < 1 {
+	if !p.image.HasOwnFeatures() {
 		return nil
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(p.digits), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {

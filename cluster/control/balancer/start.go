@@ -19,7 +19,7 @@ const maxMovesPerTick = 1000
 func (b *Balancer) startMoves(changes *elect.Plan) (records []metadata.Record) {
 	image := changes.Image
 	p := b.currentPlan()
-	if p == nil || b.planning || len(b.situation.unmeasured) > 0 || image.KServerVersion() < 1 {
+	if p == nil || b.planning || len(b.situation.unmeasured) > 0 || !image.HasOwnFeatures() {
 		return nil
 	}
 	copies := map[int32]int{} // to and from each broker

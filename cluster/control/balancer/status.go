@@ -55,8 +55,8 @@ func (b *Balancer) summarize(s *operations.Balancer, unplanned bool) (state oper
 	switch {
 	case s.Copying > 0 || b.plan != nil && b.plan.copying || urgent && len(b.postponed) == 0:
 		return operations.BalancerMoving, ""
-	case b.cfg.Draft().KServerVersion() < 1:
-		return operations.BalancerOff, "Moving replicas needs a higher feature level. When all nodes run this release, run: kserver cluster features kserver.version=1"
+	case !b.cfg.Draft().HasOwnFeatures():
+		return operations.BalancerOff, "Moving replicas " + metadata.NeedsOwnFeatures + "."
 	case !b.situation.enabled && b.situation.settings.Enable == "auto":
 		return operations.BalancerOff, "This cluster was upgraded, so the balancer only reports its plan until you set balancer.enable=true."
 	case !b.situation.enabled:

@@ -170,20 +170,3 @@ func TestUpdateFeatures(t *testing.T) {
 		t.Error("an update to the level there is wrote to the log")
 	}
 }
-
-func TestDowngradeKeepsNodeStates(t *testing.T) {
-	check := func(state metadata.NodeState) *protocol.Error {
-		d := metadata.NewDelta(metadata.NewImage("cluster"))
-		records := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: 1}, metadata.NodeStateRecord(7, state)}
-		if err := d.ApplyAll(records); err != nil {
-			t.Fatal(err)
-		}
-		return new(Controller).checkFeature(d.Image(), FeatureUpdate{metadata.KServerFeature, 0, SafeDowngrade})
-	}
-	if err := check(metadata.NodeDraining); err == nil || !strings.Contains(err.Error(), "Node 7") {
-		t.Errorf("with a draining node: %v", err)
-	}
-	if err := check(metadata.NodeInService); err != nil {
-		t.Errorf("with all nodes in service: %v", err)
-	}
-}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/clock"
+	"kserver/internal/health"
 	"kserver/internal/idset"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -118,9 +120,6 @@ func (s *stage) up(id int32) {
 	for i := 1; i < len(s.disks[id]); i++ {
 		req.LogDirs = append(req.LogDirs, stageDir(id, i))
 	}
-	for _, f := range []metadata.FeatureRange{metadata.DeclareMoveRates(), metadata.DeclareLeaderRacks()} {
-		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MaxSupportedVersion: f.Max})
-	}
 	if rack, ok := s.racks[id]; ok {
 		req.Rack = &rack
 	}
@@ -137,6 +136,36 @@ func (s *stage) down(ids ...int32) {
 		delete(s.running, id)
 	}
 	s.drain()
+	var refusals metadata.BrokerReport
+	for _, id := range ids {
+		refusals.Contacts = append(refusals.Contacts, metadata.Contact{Broker: id, Refuses: true})
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.running)) {
+		s.report(id, refusals)
+	}
+}
+
+// report sends a heartbeat with only that report. The broker drains at once what the response asks for.
+func (s *stage) report(id int32, report metadata.BrokerReport) {
+	req := kmsg.NewPtrBrokerHeartbeatRequest()
+	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = id, s.running[id], s.draft.Version
+	report.Damage = s.damage[id]
+	report.Encode(&req.UnknownTags)
+	resp, _ := s.serve(req).(*kmsg.BrokerHeartbeatResponse)
+	if len(report.Drained) == 0 {
+		s.drainPartitions(id, resp)
+	}
+}
+
+func (s *stage) drainPartitions(id int32, resp *kmsg.BrokerHeartbeatResponse) {
+	lease, _ := metadata.DecodeLease(&resp.UnknownTags)
+	var report metadata.BrokerReport
+	for _, h := range lease.Handovers {
+		report.Drained = append(report.Drained, h.ID)
+	}
+	if len(report.Drained) > 0 {
+		s.report(id, report)
+	}
 }
 
 // beat sends a heartbeat with the sizes of the broker's replicas. One that is not in sync has half its size.
@@ -175,7 +204,7 @@ func (s *stage) beat(id int32) {
 		dirs = []metadata.DirUsage{{ID: stageDir(id, 0), Used: used[stageDir(id, 0)], Free: free}}
 	}
 	req.UnknownTags.Set(protocol.TagUsage, metadata.EncodeUsage(dirs, sizes, mib))
-	s.serve(req)
+	s.drainPartitions(id, s.serve(req).(*kmsg.BrokerHeartbeatResponse))
 }
 
 func (s *stage) each(visit func(*metadata.Topic, int, *metadata.Partition)) {
@@ -687,21 +716,33 @@ func TestPlanIsRechecked(t *testing.T) {
 	}
 }
 
+// besideKafkaVoter adds a dedicated controller to the quorum, which runs Kafka or kserver.
+func (c *Controller) besideKafkaVoter(kafka bool) {
+	features := metadata.SupportedFeatures()
+	if kafka {
+		features = brokerRunning(0, "kafka").Features
+	}
+	c.cfg.Members = func() []health.Controller { return []health.Controller{{ID: 70, Voter: true}} }
+	c.cfg.AskFeatures = func(_ health.Controller, done func([]metadata.FeatureRange, error)) { done(features, nil) }
+}
+
 func TestUpgradedClusterOnlyReports(t *testing.T) {
 	s := newStage(t, 2)
 	s.skewed("t", 4, 1)
 	s.write(s.draft.BalancerNotes().Remove("on.by.default"), &metadata.FeatureLevelRecord{Name: metadata.KServerFeature})
+	s.besideKafkaVoter(true)
+	s.raiseOwnLevel()
 	s.settings.Enable = "true"
 	version := s.draft.Version
 	s.run(2 * time.Minute)
-	if status := s.expectState(operations.BalancerOff, "features kserver.version=1"); status.Plan.Total != 2 || s.draft.Version != version {
+	if status := s.expectState(operations.BalancerOff, metadata.NeedsOwnFeatures); status.Plan.Total != 2 || s.draft.Version != version {
 		t.Errorf("%d records: %+v", s.draft.Version-version, status)
 	}
 	if s.reassign("t", 0, false, 1); s.order(operations.BalanceOnce) != balancer.ErrLevel || s.draft.Version != version {
 		t.Error("notes are written below the feature level")
 	}
 	s.settings.Enable = "auto"
-	s.write(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: 1})
+	s.besideKafkaVoter(false)
 	s.run(2 * time.Minute)
 	s.expectState(operations.BalancerOff, "upgraded")
 	s.expectReplicas("1:4")

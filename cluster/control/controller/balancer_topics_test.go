@@ -195,12 +195,12 @@ func TestUnmetRacksAreNamed(t *testing.T) {
 	}
 }
 
-func TestLeaderRacksNeedUpgradedBrokers(t *testing.T) {
+func TestLeaderRacksAreRefusedBesideKafka(t *testing.T) {
 	s := newStage(t, 1)
 	s.write(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2}})
 	set := map[string]string{metadata.LeaderRacksKey: "a"}
-	err := CheckDeclared(s.draft, nil, set)
-	if err == nil || !strings.Contains(err.Message, "Broker 2") || CheckDeclared(s.draft, set, set) != nil {
+	err := CheckOwnSettings(s.draft, nil, set)
+	if err == nil || !strings.Contains(err.Message, "Broker 2") || CheckOwnSettings(s.draft, set, set) != nil {
 		t.Error(err)
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"kserver/protocol"
 )
 
-// fleet is a controller with three more brokers, which the test simulates.
+// fleet is a controller with three more brokers, which the test simulates. They register as Kafka's do, so the controller does not
+// wait for them to drain a partition or to report a log end.
 type fleet struct {
 	*node
 	t      *testing.T
@@ -26,6 +27,10 @@ type fleet struct {
 	// losses when they join.
 	untracked bool
 	losses    []metadata.Loss
+}
+
+func kafkaFeatures() []kmsg.BrokerRegistrationRequestFeature {
+	return slices.DeleteFunc(ownFeatures(), func(f kmsg.BrokerRegistrationRequestFeature) bool { return f.Name == metadata.KServerFeature })
 }
 
 func newFleet(t *testing.T) *fleet { return newFleetWith(t, func(*Config) {}) }
@@ -57,9 +62,7 @@ func (f *fleet) gone(id int32) { f.Unreachable(id, f.epochs[id]) }
 func (f *fleet) joinWith(id int32, start byte, dir [16]byte) {
 	f.t.Helper()
 	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.BrokerID, req.IncarnationID, req.LogDirs, req.Features = id, [16]byte{byte(id), start}, [][16]byte{dir}, ownFeatures()
-	unsynced := metadata.DeclareUnsynced()
-	req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: unsynced.Name, MaxSupportedVersion: unsynced.Max})
+	req.BrokerID, req.IncarnationID, req.LogDirs, req.Features = id, [16]byte{byte(id), start}, [][16]byte{dir}, kafkaFeatures()
 	if f.stoppedClean {
 		req.PreviousBrokerEpoch = f.epochs[id]
 	}

@@ -22,7 +22,7 @@ func inDoubtCase(t *testing.T, elr, lastKnown []int32, kafka ...int32) *leaderle
 		records = append(records, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id}})
 	}
 	for _, id := range idset.Without(trio, kafka...) {
-		features := append(metadata.BrokerFeatures(), metadata.DeclareLogEnds())
+		features := metadata.BrokerFeatures()
 		records = append(records, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Features: features}})
 	}
 	p := metadata.Partition{Leader: metadata.NoLeader, Replicas: trio, ELR: elr, LastKnownELR: lastKnown}

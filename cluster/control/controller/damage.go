@@ -94,7 +94,7 @@ func (p *damagePlan) reportOf(d damagedReplica, broker int32) (r evidence.Damage
 
 // next returns the records for a replica's next step, if one is due.
 func (p *damagePlan) next(d damagedReplica) (records []metadata.Record) {
-	if p.Image.KServerVersion() < 1 {
+	if !p.Image.HasOwnFeatures() {
 		return nil
 	}
 	log := p.c.log.With("broker", p.broker, "topic", d.topic.Name, "partition", d.Index)
@@ -177,8 +177,8 @@ func (p *damagePlan) whyWait(d damagedReplica) string {
 		return "the partition has no other replica"
 	case d.Disabled:
 		return "replica.repair.enable is false on this broker"
-	case p.Image.KServerVersion() < 1:
-		return "self-repair needs kserver.version 1: run kserver cluster features kserver.version=1"
+	case !p.Image.HasOwnFeatures():
+		return "self-repair " + metadata.NeedsOwnFeatures
 	case !d.Damaged:
 		return "the repair was cancelled"
 	case leader == metadata.NoLeader:

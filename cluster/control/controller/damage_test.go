@@ -113,8 +113,9 @@ func TestRepairWaits(t *testing.T) {
 		"no intact replica":        {1, []int32{2, 3}, func(c *damageCase) { c.gone(3) }, metadata.DamageReport{Damaged: true, Unusable: true}, "2 0 [2]"},
 		"no room":                  {1, []int32{2, 3}, nil, metadata.DamageReport{Damaged: true, Hold: "no room"}, "3 1 [2 3]"},
 		"replica.repair.enable":    {1, []int32{2, 3}, nil, metadata.DamageReport{Damaged: true, Disabled: true}, "2 0 [2 3]"},
-		"kserver cluster features": {1, []int32{2, 3}, func(c *damageCase) {
+		metadata.NeedsOwnFeatures: {1, []int32{2, 3}, func(c *damageCase) {
 			c.onExecutor(func() {
+				c.besideKafkaVoter(true)
 				level := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.KServerFeature}}
 				c.start(&operation{plan: func(*elect.Plan) []metadata.Record { return level }, done: func(error) {}})
 			})

@@ -241,9 +241,6 @@ func (o *orders) readDisk(id int32, disk string, clean bool) (_ *kmsg.BrokerRegi
 	}
 	req := &kmsg.BrokerRegistrationRequest{BrokerID: id, PreviousBrokerEpoch: -1, LogDirs: [][16]byte{{byte(id)}}, Features: ownFeatures()}
 	binary.BigEndian.PutUint64(req.IncarnationID[:], uint64(o.draft.Version+1))
-	for _, f := range []metadata.FeatureRange{metadata.DeclareLogEnds(), metadata.DeclareDrains()} {
-		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MaxSupportedVersion: f.Max})
-	}
 	if has.clean {
 		req.PreviousBrokerEpoch = epoch
 	}

@@ -6,9 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
-	"kserver/cluster/policy"
 	"kserver/internal/health"
 	"kserver/protocol"
 )
@@ -50,6 +48,33 @@ func (c *Controller) UpdateFeatures(timeout time.Duration, updates []FeatureUpda
 	})
 }
 
+// levelCheckInterval is the time between two attempts of raiseOwnLevel.
+const levelCheckInterval = time.Second
+
+// raiseOwnLevel raises kserver.version from 0 as soon as all nodes support it, which means that none runs Kafka.
+func (c *Controller) raiseOwnLevel() {
+	if c.draft.HasOwnFeatures() {
+		return
+	}
+	term := c.term
+	if _, mixed := c.draft.KafkaBroker(); mixed { // the voters need not be asked
+		term.levelCheck.Reset(levelCheckInterval, c.raiseOwnLevel)
+		return
+	}
+	c.askDedicatedControllers(func(controllers []nodeFeatures) {
+		if c.term != term {
+			return
+		}
+		raise := FeatureUpdate{metadata.KServerFeature, metadata.KServerLevel, Upgrade}
+		if records, _ := c.planFeatures(c.draft, []FeatureUpdate{raise}, controllers); len(records) > 0 {
+			c.log.Info("raising kserver.version: no node runs Apache Kafka")
+			c.write("raise kserver.version", records...)
+			return
+		}
+		term.levelCheck.Reset(levelCheckInterval, c.raiseOwnLevel)
+	})
+}
+
 // nodeFeatures is what another node supports.
 type nodeFeatures struct {
 	name      string // for messages, such as "Broker 2"
@@ -58,7 +83,7 @@ type nodeFeatures struct {
 }
 
 // askDedicatedControllers calls done, on the executor, with the features of the other voters that are not
-// brokers. These nodes do not register, and one that runs an older release could not lead at a newer level.
+// brokers. These nodes do not register, and could not lead at a level that they do not support.
 func (c *Controller) askDedicatedControllers(done func([]nodeFeatures)) {
 	c.cfg.Executor.Post(func() {
 		if c.term == nil || c.cfg.AskFeatures == nil {
@@ -118,8 +143,7 @@ func (u FeatureUpdate) refuse(format string, args ...any) *protocol.Error {
 		u.Level, u.Name, fmt.Sprintf(format, args...))
 }
 
-// checkFeature rejects a level that this controller does not support, that contradicts the upgrade type,
-// or that is too low for what the cluster uses.
+// checkFeature rejects a level that this controller does not support, or that contradicts the upgrade type.
 func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate) *protocol.Error {
 	current := image.Features()[u.Name]
 	supported, ok := metadata.FindFeature(metadata.SupportedFeatures(), u.Name)
@@ -138,27 +162,8 @@ func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate
 		return u.refuse("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case u.Level > current && u.Type != Upgrade:
 		return u.refuse("Can't downgrade to a newer version.")
-	case u.Name == metadata.KServerFeature && u.Level < metadata.LinkLevel && image.HasLinks():
-		return u.refuse("The cluster has a link. Delete it first.")
-	case u.Name == metadata.KServerFeature && u.Level < min(current, metadata.PolicyLevel) && policy.InUse(image):
-		return u.refuse("The cluster has a topic policy. Delete the settings topic.policy.* first.")
-	case u.Name == metadata.KServerFeature && u.Level == 0 && len(image.NodesOutOfService()) > 0:
-		return u.refuse("Node %d is in maintenance or draining. Put it back in service first.", image.NodesOutOfService()[0])
-	}
-	if u.Name == metadata.KServerFeature && u.Level < min(current, metadata.TieredStorageLevel) {
-		if topic, ok := image.TopicWith(configs.Tiered); ok {
-			return u.refuse("Topic %s is tiered. Delete it, or switch its tiered storage off, first.", topic)
-		}
-	}
-	if u.Name == metadata.KServerFeature && u.Level < metadata.SchemaValidationLevel && current >= metadata.SchemaValidationLevel {
-		if topic, ok := image.TopicWith(hasSchemaKey); ok {
-			return u.refuse("Topic %s has settings of schema validation. Delete them first.", topic)
-		}
-	}
-	if u.Name == metadata.KServerFeature && u.Level == 0 {
-		if topic, ok := topicWithBatchValidation(image); ok {
-			return u.refuse("Topic %s sets %s. Delete that setting first.", topic, configs.BatchValidation)
-		}
+	case u.Name == metadata.KServerFeature && u.Level != current && u.Level != metadata.KServerLevel:
+		return u.refuse("The controller raises this feature when no node runs Apache Kafka, and it cannot be lowered.")
 	}
 	return nil
 }

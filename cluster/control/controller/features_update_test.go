@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/control/elect"
 	"kserver/cluster/control/quorum/quorumtest"
 	"kserver/cluster/metadata"
+	"kserver/internal/clock"
 	"kserver/internal/health"
 	"kserver/protocol"
 	"kserver/security/acl"
@@ -88,6 +90,40 @@ func TestDedicatedControllersMustSupportALevel(t *testing.T) {
 	f.update("Controller 8 only supports versions 30-30", setMetadataVersion(33, Upgrade))
 	third = metadata.SupportedFeatures()
 	f.update("", setMetadataVersion(33, Upgrade))
+}
+
+func TestOwnLevelIsRaisedWhenNoNodeRunsKafka(t *testing.T) {
+	now, cfg := clock.NewManual(time.Unix(1_000_000, 0)), testConfig()
+	cfg.Clock = now
+	register := func(kind string) metadata.Record {
+		return &metadata.RegisterBrokerRecord{Broker: *brokerRunning(2, kind)}
+	}
+	s := newStepped(t, cfg, register("kafka"))
+	expect := func(when string, level int16) {
+		t.Helper()
+		now.Advance(levelCheckInterval)
+		s.decide(nil)
+		if got := s.draft.KServerVersion(); got != level {
+			t.Errorf("%s: level %d, want %d", when, got, level)
+		}
+	}
+	expect("with a Kafka broker", 0)
+	s.besideKafkaVoter(true)
+	s.write("replace the broker", register("plain"))
+	expect("with a Kafka voter", 0)
+	s.besideKafkaVoter(false)
+	expect("without Kafka", metadata.KServerLevel)
+}
+
+func TestStoredOwnLevelIsRaisedAndStays(t *testing.T) {
+	for level := int16(1); level < metadata.KServerLevel; level++ {
+		s := newStepped(t, testConfig(), &metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: level},
+			&metadata.RegisterBrokerRecord{Broker: *brokerRunning(2, "kafka")})
+		if got := s.draft.KServerVersion(); got != metadata.KServerLevel {
+			t.Errorf("level %d becomes %d", level, got)
+		}
+	}
+	newFleet(t).update("cannot be lowered", FeatureUpdate{metadata.KServerFeature, 0, UnsafeDowngrade})
 }
 
 // At the level of Kafka 3.9, the controller writes nothing that this release cannot read, and keeps the level.

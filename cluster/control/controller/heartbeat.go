@@ -114,7 +114,7 @@ func (c *Controller) agreedMs() int64 {
 // majorityMs returns the time that most clocks have reached, or 0. Other voters need not be awaited: they have sent their times
 // in the election.
 func (c *Controller) majorityMs() int64 {
-	sends := func(b *metadata.Broker) bool { return b.ID != c.cfg.NodeID && b.SendsTime() }
+	sends := func(b *metadata.Broker) bool { return b.ID != c.cfg.NodeID && !b.RunsKafka() }
 	return c.cfg.Clocks.MajorityMs(slices.ContainsFunc(c.draft.Brokers(), sends))
 }
 

@@ -11,7 +11,7 @@ import (
 // holdBack notes that a broker is about to join with other settings than the cluster's; see package agreement. A cluster without
 // topics may still be forming, and the first broker to register is no more likely to be right than the others.
 func (c *Controller) holdBack(b *metadata.Broker) {
-	if c.draft.TopicCount() > 0 && c.draft.KServerVersion() >= 1 && !agreement.Fits(c.draft, b) {
+	if c.draft.TopicCount() > 0 && c.draft.HasOwnFeatures() && !agreement.Fits(c.draft, b) {
 		c.log.Warn("holding a new broker back: its settings differ from the others'; run kserver cluster health", "broker", b.ID)
 		c.write("hold a broker back", metadata.HeldBackRecord(b.ID, true))
 	}

@@ -94,7 +94,7 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 }
 
 // needsSchemaGap reports whether a change creates a link, fails over, or ends it. A planned promotion of some topics counts only
-// for a link of an earlier release: a thousand of them would use up the ids.
+// for a stored link without a gap: a thousand of them would use up the ids.
 func needsSchemaGap(image *metadata.MetadataImage, change *metadata.LinkChange) bool {
 	return change.Link.Revision == 0 || slices.ContainsFunc(change.Steps, func(s metadata.MirrorStep) bool {
 		return s.To == operations.MirrorStopping && (s.Failover || change.Link.State == operations.LinkEnded || image.SchemaGap() == 0)
@@ -107,15 +107,12 @@ func checkNewLink(image *metadata.MetadataImage, l *metadata.Link) *protocol.Err
 		return protocol.Errorf(protocol.DuplicateResource, "The link %s exists already.", l.Name)
 	case l.ID.Reserved():
 		return protocol.Errorf(protocol.InvalidRequest, "The id of the link is not valid.")
-	case image.KServerVersion() < metadata.LinkLevel:
-		return protocol.Errorf(protocol.UnsupportedVersion, "Links need %[1]s=%[2]d. When all nodes run this release, "+
-			"run: kserver cluster features %[1]s=%[2]d", metadata.KServerFeature, metadata.LinkLevel)
 	case slices.ContainsFunc(image.Brokers(), (*metadata.Broker).RunsKafka):
 		return protocol.Errorf(protocol.UnsupportedVersion, "A broker runs Apache Kafka, which cannot lead a mirror. Replace it first.")
 	case len(image.Links()) >= maxLinks:
 		return protocol.Errorf(protocol.PolicyViolation, "A cluster has at most %d links.", maxLinks)
 	}
-	return nil
+	return image.CheckOwnFeatures(protocol.UnsupportedVersion, "A link")
 }
 
 func (c *Controller) checkLinkConfigs(l *metadata.Link) *protocol.Error {

@@ -66,9 +66,8 @@ func (c *Controller) checkNodeState(image *metadata.MetadataImage, id int32, sta
 	before := image.NodeState(id)
 	_, isBroker := image.Broker(id)
 	switch {
-	case image.KServerVersion() < 1:
-		return protocol.Errorf(protocol.UnsupportedVersion, "Node states need %s 1. When all nodes are upgraded, run: "+
-			"kserver cluster features kserver.version=1", metadata.KServerFeature)
+	case !image.HasOwnFeatures():
+		return image.CheckOwnFeatures(protocol.UnsupportedVersion, "The state of a node")
 	case !isBroker && before == metadata.NodeInService && (c.cfg.InQuorum == nil || !c.cfg.InQuorum(id)):
 		return protocol.Errorf(protocol.BrokerIDNotRegistered, "The cluster has no node %d.", id)
 	case state == before || state == metadata.NodeInService:

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -144,8 +145,8 @@ func TestDrainingNeedsDiskSpace(t *testing.T) {
 
 func TestNodeStateNeedsFeature(t *testing.T) {
 	_, records := wideCluster(2, 1, 1)
-	s := newStepped(t, testConfig(), records...)
-	if err := s.checkNodeState(s.draft, 1, metadata.NodeDraining, true); err == nil || !strings.Contains(err.Message, "features kserver.version=1") {
+	s := newStepped(t, testConfig(), append(records, &metadata.RegisterBrokerRecord{Broker: *brokerRunning(9, "kafka")})...)
+	if err := s.checkNodeState(s.draft, 1, metadata.NodeDraining, true); !strings.Contains(fmt.Sprint(err), metadata.NeedsOwnFeatures) {
 		t.Error(err)
 	}
 }

@@ -34,7 +34,7 @@ func accountFor(plan *elect.Plan, records []metadata.Record) (a account) {
 			if !plan.Unused[id] {
 				a.unclean = append(a.unclean, fields)
 			}
-			if plan.Image.KServerVersion() >= 1 {
+			if plan.Image.HasOwnFeatures() {
 				a.notes = append(a.notes, metadata.UncleanElectionRecord(id, p.LeaderEpoch+1))
 			}
 		}

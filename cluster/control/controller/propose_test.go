@@ -196,7 +196,7 @@ func TestOwnChangeTakesSeveralBatches(t *testing.T) {
 
 // TestRecordsThatWouldNotReplay checks that a planner's mistake reaches neither the draft nor the log.
 func TestRecordsThatWouldNotReplay(t *testing.T) {
-	s := newStepped(t, testConfig())
+	s := newStepped(t, testConfig(), &metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: metadata.KServerLevel})
 	before := s.draft
 	for name, r := range map[string]metadata.Record{
 		"does not apply":                    &metadata.RemoveTopicRecord{ID: metadata.UUID{1}},

@@ -141,22 +141,18 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 // missingFeatures lists the feature levels of the cluster that keep a broker from registering.
 //
 // An Apache Kafka broker needs no kserver.version: it reports nothing that the feature adds, and can never
-// become the controller. An earlier kserver can. The exceptions are tiered topics, which Kafka cannot
-// read, and schema validation and links, which it would ignore.
+// become the controller. The exceptions are tiered topics, which Kafka cannot read, and schema validation and links, which it
+// would ignore.
 func missingFeatures(image *metadata.MetadataImage, b *metadata.Broker) []string {
 	supported := b.Features
-	if b.RunsKafka() {
-		level := image.KServerVersion()
-		if image.HasLinks() {
-			level = metadata.LinkLevel - 1
-		}
-		if _, tiered := image.TopicWith(configs.Tiered); tiered {
-			level = metadata.TieredStorageLevel - 1
-		}
-		if _, validated := image.TopicWith(configs.ValidatesSchemas); validated {
-			level = min(level, metadata.SchemaValidationLevel-1)
-		}
-		supported = append(slices.Clip(supported), metadata.FeatureRange{Name: metadata.KServerFeature, Max: level})
+	if b.RunsKafka() && !excludesKafka(image) {
+		supported = append(slices.Clip(supported), metadata.FeatureRange{Name: metadata.KServerFeature, Max: metadata.KServerLevel})
 	}
 	return image.Unsupported(supported)
+}
+
+func excludesKafka(image *metadata.MetadataImage) bool {
+	_, tiered := image.TopicWith(configs.Tiered)
+	_, validated := image.TopicWith(configs.ValidatesSchemas)
+	return tiered || validated || image.HasLinks()
 }

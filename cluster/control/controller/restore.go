@@ -248,7 +248,7 @@ func (c *Controller) validConfigs(image *metadata.MetadataImage, stored map[stri
 		if err := c.cfg.ValidateTopic(configs); err != nil {
 			return asError(err)
 		}
-		return cmp.Or(CheckBatchValidation(image, configs), CheckDeclared(image, nil, configs), CheckSchemaSettings(image, "", configs))
+		return cmp.Or(CheckOwnSettings(image, nil, configs), CheckSchemaSettings(image, "", configs))
 	}
 	if check(stored) == nil {
 		return stored, nil

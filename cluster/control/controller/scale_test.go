@@ -98,6 +98,7 @@ func largeImage(t *testing.T, brokers, partitions int) *metadata.MetadataImage {
 	}
 	apply(&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: metadata.MetadataVersion})
 	apply(&metadata.FeatureLevelRecord{Name: metadata.EligibleReplicasFeature, Level: 1})
+	apply(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: metadata.KServerLevel})
 	dirs := make([]metadata.UUID, brokers+1)
 	for id := 1; id <= brokers; id++ {
 		dirs[id] = metadata.UUID{1, byte(id >> 8), byte(id)}
@@ -158,6 +159,15 @@ func TestLargeCluster(t *testing.T) {
 	const gone = 2
 	hosted := partitionsOf(image, gone)
 	dying, _ := image.Broker(gone)
+	for _, b := range image.Brokers() { // the others are alive, and confirm it
+		if b.ID != gone {
+			beat := &kmsg.BrokerHeartbeatRequest{BrokerID: b.ID, BrokerEpoch: b.Epoch, CurrentMetadataOffset: image.Version}
+			report := metadata.BrokerReport{Contacts: []metadata.Contact{{Broker: gone, Refuses: true}}}
+			report.Encode(&beat.UnknownTags)
+			v.Serve(beat, func(kmsg.Response) {})
+			v.Serve(beat, func(kmsg.Response) {}) // the first heartbeat may be old, so its contacts do not count
+		}
+	}
 	step("a broker dies:", func() { v.Unreachable(gone, dying.Epoch) })
 	if want := hosted + 1; v.records != want {
 		t.Errorf("%d records for a broker that has %d replicas", v.records, hosted)

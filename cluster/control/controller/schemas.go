@@ -1,22 +1,16 @@
 package controller
 
 import (
-	"slices"
-
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
-// CheckSchemaSettings returns an error if a topic may not get these overrides: they would validate schemas
-// while a broker may ignore that, or let retention delete the schemas of the registry.
+// CheckSchemaSettings returns an error if a topic may not get these overrides: they would validate the schemas
+// of an internal topic, or let retention delete the schemas of the registry.
 func CheckSchemaSettings(image *metadata.MetadataImage, topic string, overrides map[string]string) *protocol.Error {
-	var before map[string]string
 	t, exists := image.Topic(topic)
-	if exists {
-		before = t.Configs
-	}
 	switch {
 	case exists && holdsRegistry(image, t) && !configs.OnlyCompacts(overrides):
 		return protocol.Errorf(protocol.InvalidConfig,
@@ -24,29 +18,7 @@ func CheckSchemaSettings(image *metadata.MetadataImage, topic string, overrides 
 	case configs.ValidatesSchemas(overrides) && (topic == protocol.SchemasTopic || protocol.IsInternalTopic(topic)):
 		return protocol.Errorf(protocol.InvalidConfig, "The records of %s have no schema ids, so they cannot be validated.", topic)
 	}
-	// A topic that Confluent's brokers have left behind may keep its keys.
-	changed := func(key string) bool { return overrides[key] != "" && overrides[key] != before[key] }
-	i := slices.IndexFunc(configs.SchemaValidationKeys, changed)
-	if i < 0 {
-		return nil
-	}
-	key := configs.SchemaValidationKeys[i]
-	for _, b := range image.Brokers() {
-		if b.RunsKafka() {
-			return protocol.Errorf(protocol.InvalidConfig,
-				"Broker %d runs Apache Kafka, which would ignore %s. Replace it first.", b.ID, key)
-		}
-	}
-	if image.KServerVersion() < metadata.SchemaValidationLevel {
-		return protocol.Errorf(protocol.InvalidConfig, "%[1]s needs %[2]s=%[3]d. When all nodes run this release, run: "+
-			"kserver cluster features %[2]s=%[3]d", key, metadata.KServerFeature, metadata.SchemaValidationLevel)
-	}
 	return nil
-}
-
-// hasSchemaKey reports whether overrides have a key of schema validation, which earlier releases do not know.
-func hasSchemaKey(overrides map[string]string) bool {
-	return slices.ContainsFunc(configs.SchemaValidationKeys, func(key string) bool { return overrides[key] != "" })
 }
 
 // holdsRegistry reports whether t is the topic of a schema registry that a broker serves. The topic of

@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
 )
 
 func TestNoBrokerIgnoresSchemaValidation(t *testing.T) {
@@ -16,12 +18,14 @@ func TestNoBrokerIgnoresSchemaValidation(t *testing.T) {
 	}{
 		{2, "plain plain", "new", "<nil>"},
 		{2, "plain kafka", "new", "Broker 2 runs Apache Kafka"},
-		{1, "plain plain", "new", "kserver cluster features kserver.version=2"},
+		{0, "plain plain", "new", metadata.NeedsOwnFeatures},
 		{2, "plain plain", "_schemas", "cannot be validated"},
 		{0, "plain kafka", "old", "<nil>"}, // the setting is from before the migration
 	} {
 		image := tieringImage(t, test.level, test.brokers, validated)
-		if err := CheckSchemaSettings(image, test.topic, validated); !strings.Contains(fmt.Sprint(err), test.want) {
+		before := image.Configs(metadata.TopicResource(test.topic))
+		err := cmp.Or(CheckSchemaSettings(image, test.topic, validated), CheckOwnSettings(image, before, validated))
+		if !strings.Contains(fmt.Sprint(err), test.want) {
 			t.Errorf("%+v: %v", test, err)
 		}
 		if missing := missingFeatures(image, brokerRunning(3, "kafka")); (missing != nil) != (test.level == 2) {

@@ -20,7 +20,7 @@ func (c *Controller) sealChanges(image *metadata.MetadataImage, records []metada
 			continue
 		}
 		id, err := strconv.ParseInt(change.Resource.Name, 10, 32)
-		if err != nil || image.KServerVersion() < 1 { // the settings of all brokers are meant for all
+		if err != nil || !image.HasOwnFeatures() { // the settings of all brokers are meant for all
 			continue
 		}
 		b, registered := image.Broker(int32(id))

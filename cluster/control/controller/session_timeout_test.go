@@ -28,8 +28,6 @@ func TestSessionFitsHeartbeat(t *testing.T) {
 		"Kafka":                      {kafka, false, 2000 * ms, 9000 * ms, 0},
 		"default":                    {ours(400 * ms), false, 400 * ms, 1200 * ms, 0},
 		"slow":                       {ours(20_000 * ms), false, 20_000 * ms, 90_000 * ms, 0},
-		"early release":              {metadata.BrokerFeatures(), false, 400 * ms, 1200 * ms, 0},
-		"slow early release":         {metadata.BrokerFeatures(), false, 2000 * ms, 9000 * ms, 3},
 		"Kafka, with an own timeout": {kafka, true, 2000 * ms, 1200 * ms, 5},
 	} {
 		t.Run(name, func(t *testing.T) {

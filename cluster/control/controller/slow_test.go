@@ -14,6 +14,12 @@ import (
 func TestSlowReplicas(t *testing.T) {
 	c := newDamageCase(t, 1, 2, 3, 4)
 	c.topic("pair", 2, 3)
+	c.onExecutor(func() { // a leader that runs Kafka keeps slow followers
+		next, _ := c.draft.Broker(3)
+		kserver := *next
+		kserver.Features = metadata.BrokerFeatures()
+		c.write("replace Kafka", &metadata.RegisterBrokerRecord{Broker: kserver})
+	})
 	beat := func(id int32, timings metadata.Timings, slow ...metadata.SlowPart) metadata.SlowSet {
 		return metadata.DecodeSlowSet(&c.beatWith(id, metadata.BrokerReport{Timings: &timings, Slow: slow}).UnknownTags)
 	}

@@ -140,7 +140,7 @@ func (c *Controller) Cluster(image *metadata.MetadataImage) *health.Cluster {
 		if b.Rack != nil {
 			n.Rack = *b.Rack
 		}
-		if !b.SendsTime() {
+		if b.RunsKafka() {
 			cluster.Uncompared = append(cluster.Uncompared, b.ID)
 		}
 		cluster.Brokers = append(cluster.Brokers, n)

@@ -30,7 +30,7 @@ func (c *Controller) beginTimeline(image *metadata.MetadataImage) []metadata.Rec
 // just become active.
 func (c *Controller) storeRecords(image *metadata.MetadataImage, elected bool) (records []metadata.Record) {
 	id := image.StoreID()
-	if id == "" && (image.KServerVersion() < metadata.TieredStorageLevel || !slices.ContainsFunc(image.Brokers(), (*metadata.Broker).HasStore)) {
+	if id == "" && (!image.HasOwnFeatures() || !slices.ContainsFunc(image.Brokers(), (*metadata.Broker).HasStore)) {
 		return nil
 	}
 	if elected || image.Position().Timeline == "" {
@@ -64,7 +64,7 @@ func (c *Controller) handleStore(b *metadata.Broker, report *metadata.StoreRepor
 	if report == nil {
 		return
 	}
-	if _, err := metadata.ParseUUID(report.ID); err != nil || c.draft.KServerVersion() < metadata.TieredStorageLevel {
+	if _, err := metadata.ParseUUID(report.ID); err != nil || !c.draft.HasOwnFeatures() {
 		return
 	}
 	if id := c.draft.StoreID(); id == "" || id == metadata.UnknownStoreID {

@@ -35,8 +35,8 @@ type term struct {
 	// grown is true if no topic has noteGrows. It spares growTopics the search.
 	grown bool
 	// reconciled is true once reconcileInherited has run.
-	reconciled         bool
-	sessionCheck, tick serial.Timer
+	reconciled                     bool
+	sessionCheck, tick, levelCheck serial.Timer
 }
 
 // Lead activates the controller. This node is the quorum leader in epoch, and image is the result of
@@ -57,14 +57,16 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 		c.write("write its initial metadata records", c.firstRecords(image)...)
 		c.tierTopics(nil)
 		c.releaseBrokers(nil)
+		c.raiseOwnLevel()
 	})
 }
 
 func (c *Controller) newTerm(epoch int32, image *metadata.MetadataImage) *term {
 	timer := serial.Timer{Clock: c.cfg.Clock, Executor: c.cfg.Executor}
 	t := &term{
-		epoch: epoch, draft: image, fenceChanged: c.awake.Now(), sessionCheck: timer, tick: timer, removedVoters: map[int32]bool{},
-		leaders: leaderReturns{checked: c.cfg.Clock.Now(), recent: map[metadata.PartitionID]leaderReturn{}},
+		epoch: epoch, draft: image, fenceChanged: c.awake.Now(), sessionCheck: timer, tick: timer, levelCheck: timer,
+		removedVoters: map[int32]bool{},
+		leaders:       leaderReturns{checked: c.cfg.Clock.Now(), recent: map[metadata.PartitionID]leaderReturn{}},
 	}
 	t.evidence = evidence.NewTracker(evidence.Config{
 		Epoch: epoch, Local: c.localBroker(), Now: c.awake.Now, SessionTimeout: c.cfg.SessionTimeout,
@@ -92,6 +94,9 @@ func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []meta
 	// Kafka's log has no cluster id. After a takeover, the image has it only from this node's directories.
 	if image.ClusterID == "" || c.cfg.TakenOver != nil && c.cfg.TakenOver() {
 		records = append(records, &metadata.QuorumRecord{ClusterID: c.cfg.ClusterID()})
+	}
+	if level := image.KServerVersion(); level > 0 && level < metadata.KServerLevel { // no node ran Kafka when that level was set
+		records = append(records, &metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: metadata.KServerLevel})
 	}
 	if image.MetadataVersion() == 0 {
 		records = append(records, metadata.InitialFeatures(c.cfg.InitialMetadataVersion)...)
@@ -126,6 +131,7 @@ func (c *Controller) resign() {
 	c.term = nil
 	t.sessionCheck.Stop()
 	t.tick.Stop()
+	t.levelCheck.Stop()
 	t.balancer.Stop()
 	c.awake.Stop()
 	for _, op := range t.parked {

@@ -33,9 +33,5 @@ func CheckTiering(image *metadata.MetadataImage, topic string, overrides map[str
 			return refuse("Broker %d has no object store. Set %s on all brokers and restart them.", b.ID, configs.RemoteURL)
 		}
 	}
-	if image.KServerVersion() < metadata.TieredStorageLevel {
-		return refuse("Tiered storage needs %[1]s=%[2]d. When all nodes run this release, run: kserver cluster features %[1]s=%[2]d",
-			metadata.KServerFeature, metadata.TieredStorageLevel)
-	}
-	return nil
+	return image.CheckOwnFeatures(protocol.InvalidConfig, "Tiered storage")
 }

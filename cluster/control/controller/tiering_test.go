@@ -44,7 +44,7 @@ func TestCheckTiering(t *testing.T) {
 		{2, "plain plain", "new", "Tiered Storage functionality is disabled"},
 		{2, "store plain", "new", "Broker 2 has no object store"},
 		{2, "store kafka", "new", "Broker 2 runs Apache Kafka"},
-		{1, "store store", "new", "kserver cluster features kserver.version=2"},
+		{0, "store store", "new", metadata.NeedsOwnFeatures},
 		{2, "store store", "__share_group_state", "cannot be tiered"},
 		{2, "store plain", "old", "<nil>"},
 	} {
@@ -55,15 +55,9 @@ func TestCheckTiering(t *testing.T) {
 	}
 }
 
-func TestTieredTopicsNeedTheLevel(t *testing.T) {
+func TestTieredTopicsExcludeKafka(t *testing.T) {
 	for _, settings := range []map[string]string{nil, tieredSettings} {
-		image, tiered := tieringImage(t, metadata.TieredStorageLevel, "store", settings), settings != nil
-		for level := range int16(metadata.TieredStorageLevel) {
-			err := new(Controller).checkFeature(image, FeatureUpdate{metadata.KServerFeature, level, UnsafeDowngrade})
-			if (err != nil) != tiered {
-				t.Errorf("downgrade to %d with %v: %v", level, settings, err)
-			}
-		}
+		image, tiered := tieringImage(t, metadata.KServerLevel, "store", settings), settings != nil
 		if missing := missingFeatures(image, brokerRunning(2, "kafka")); (missing != nil) != tiered {
 			t.Errorf("a Kafka broker with %v lacks %v", settings, missing)
 		}

@@ -165,10 +165,7 @@ func (c *Controller) planTopic(image *metadata.MetadataImage, pl *placer, t *Cre
 	if err != nil {
 		return nil, err
 	}
-	if err := CheckBatchValidation(image, configs); err != nil {
-		return nil, err
-	}
-	if err := CheckDeclared(image, nil, configs); err != nil {
+	if err := CheckOwnSettings(image, nil, configs); err != nil {
 		return nil, err
 	}
 	if err := CheckTiering(image, t.Name, configs); err != nil {

@@ -89,14 +89,10 @@ func (c *Controller) planGrowth(plan *elect.Plan) (records []metadata.Record) {
 }
 
 // minDeclared returns the lowest value that any broker has declared for key. Brokers create the internal
-// topics, so, as in Kafka, the configs of a dedicated controller do not count. It returns 0 while a
-// broker of an early release is unfenced, because its undeclared value may be the lowest.
+// topics, so, as in Kafka, the configs of a dedicated controller do not count.
 func minDeclared(image *metadata.MetadataImage, key string) (lowest int) {
 	for _, b := range image.Brokers() {
 		n, ok := b.Declared(key)
-		if !ok && !b.Fenced && b.EarlyRelease() {
-			return 0
-		}
 		if ok && (lowest == 0 || n < lowest) {
 			lowest = n
 		}

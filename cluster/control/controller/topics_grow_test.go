@@ -136,12 +136,8 @@ func TestInternalTopicGrows(t *testing.T) {
 
 func TestGrowthObeysBrokers(t *testing.T) {
 	g := newGrowing(t, offsetsTopic, 1)
-	early := g.broker(2, "b")
-	early.Features = metadata.BrokerFeatures()
-	g.apply(early, g.broker(3, "c"))
-	g.expect(1, 1, "")
 	g.factor = 2
-	g.apply(g.broker(2, "b"))
+	g.apply(g.broker(2, "b"), g.broker(3, "c"))
 	g.expect(2, 1, "")
 }
 

@@ -22,7 +22,7 @@ func newLeaderless(t *testing.T, automatic bool) *leaderless {
 	l := &leaderless{now: clock.NewManual(time.Unix(1_000_000, 0))}
 	cfg := testConfig()
 	cfg.Clock, cfg.Unclean = l.now, func(*metadata.MetadataImage, *metadata.Topic) bool { return automatic }
-	features := []metadata.FeatureRange{metadata.DeclareLogEnds()}
+	features := metadata.BrokerFeatures()
 	l.stepped = newStepped(t, cfg,
 		&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2}},
 		&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 3, Features: features}},

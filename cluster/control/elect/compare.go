@@ -61,7 +61,7 @@ func (pc *partitionChange) starting(id int32) bool {
 // that does not report its log ends, such as Kafka's.
 func (pc *partitionChange) comparable(id int32) bool {
 	b, registered := pc.image.Broker(id)
-	return len(pc.Replicas) > 1 && (!registered || b.ReportsLogEnds())
+	return len(pc.Replicas) > 1 && (!registered || !b.RunsKafka())
 }
 
 func (pc *partitionChange) allComparable() bool {
@@ -181,7 +181,7 @@ func (pc *partitionChange) withoutAnswers(running []int32, longest int32) int32 
 		return metadata.NoLeader
 	}
 	switch b, _ := pc.image.Broker(known[0]); {
-	case len(pc.LastKnownELR) == 1 && !b.RunsKafka(): // earlier releases leave an empty replica there
+	case len(pc.LastKnownELR) == 1 && !b.RunsKafka(): // stored metadata may have an empty replica there
 		return metadata.NoLeader
 	case pc.comparable(b.ID):
 		return longest

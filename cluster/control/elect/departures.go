@@ -12,8 +12,8 @@ import (
 // it becomes a witness (compare.go) when the next one enters the ELR.
 //
 // They may have committed records between two heartbeats. So a partition gets only one such witness, and of any
-// two witnesses, one has certainly had all records. It must stay out of the ELR, from which the controllers of Kafka and of
-// earlier releases elect without a comparison. So a new controller knows no departures, which can only prolong a wait.
+// two witnesses, one has certainly had all records. It must stay out of the ELR, from which Kafka's controllers
+// elect without a comparison. So a new controller knows no departures, which can only prolong a wait.
 
 // unseenDeparture returns a replica that the previous change has removed from an ISR that could commit without it, if
 // no member is known to have seen that.
@@ -22,7 +22,7 @@ func (pc *partitionChange) unseenDeparture() (id int32, found bool) {
 		return 0, false
 	}
 	for _, id := range idset.Without(pc.Replicas, pc.ISR...) {
-		if b, ok := pc.image.Broker(id); ok && b.ReportsAllLosses() && pc.plan.evidence.LeftUnseen(pc.replica(id), pc.old) {
+		if b, ok := pc.image.Broker(id); ok && !b.RunsKafka() && pc.plan.evidence.LeftUnseen(pc.replica(id), pc.old) {
 			return id, true
 		}
 	}

@@ -57,7 +57,7 @@ func (pc *partitionChange) recordDoubt(id int32, d Doubt, noted bool) metadata.R
 	switch {
 	case !noted && pc.doubt(id, d):
 		return pc.record()
-	case noted && d > Unproven && len(pc.Replicas) > 1 && len(pc.ELR) <= 1 && pc.image.KServerVersion() >= 1:
+	case noted && d > Unproven && len(pc.Replicas) > 1 && len(pc.ELR) <= 1 && pc.image.HasOwnFeatures():
 		return metadata.UncleanElectionRecord(pc.id(), pc.LeaderEpoch+1)
 	}
 	return nil

@@ -57,8 +57,8 @@ func (pc *partitionChange) deriveELR() {
 func (pc *partitionChange) awaitSilentISR() bool {
 	mayCommit := func(id int32) bool {
 		b, registered := pc.image.Broker(id)
-		// Kafka and the first releases commit in spite of an ELR, and a sole broker sends no heartbeats.
-		return !registered || !b.Drains() || pc.image.IsOnlyBroker(id) || !pc.plan.evidence.Silent(b, pc.plan.now)
+		// Kafka commits in spite of an ELR, and a sole broker sends no heartbeats.
+		return !registered || b.RunsKafka() || pc.image.IsOnlyBroker(id) || !pc.plan.evidence.Silent(b, pc.plan.now)
 	}
 	if slices.ContainsFunc(pc.ISR, mayCommit) || len(idset.Without(slices.Concat(pc.old.ISR, pc.ELR), pc.ISR...)) == 0 {
 		return false

@@ -28,7 +28,7 @@ func (pc *partitionChange) awaitHandOver(u evidence.Urgency) bool {
 // failed is not asked, nor one that is shutting down: it has drained before it said so.
 func (pc *partitionChange) drain(u evidence.Urgency) (drained, over bool) {
 	b, registered := pc.image.Broker(pc.old.Leader)
-	if !registered || !b.Drains() || !b.Active() || !b.HasOnlineDir(pc.old) {
+	if !registered || b.RunsKafka() || !b.Active() || !b.HasOnlineDir(pc.old) {
 		return true, true
 	}
 	d := evidence.Drain{PartitionID: pc.id(), Leader: b.ID, LeaderEpoch: pc.old.LeaderEpoch, Urgency: u}

@@ -19,7 +19,7 @@ func (pc *partitionChange) ask(ids []int32) (ends map[int32]metadata.LogEnd, q e
 		b, _ := pc.image.Broker(id)
 		if end, ok := pc.plan.evidence.Answer(q, b); ok && !b.Fenced {
 			ends[id] = end
-		} else if b.ReportsLogEnds() && pc.drawbacks(id)&onStalledDisk == 0 {
+		} else if !b.RunsKafka() && pc.drawbacks(id)&onStalledDisk == 0 {
 			q.Brokers = append(q.Brokers, id)
 		}
 	}

@@ -119,7 +119,7 @@ func (pc *partitionChange) yieldLeadership() {
 	gained, u := own&^pc.drawbacks(next), evidence.Optional
 	switch {
 	case gained&unreachable != 0: // making producers wait would not bring their records to the followers
-		if b, _ := pc.image.Broker(leader); !b.Drains() {
+		if b, _ := pc.image.Broker(leader); b.RunsKafka() {
 			return
 		}
 	case gained&inMaintenance != 0, gained&onFullDisk != 0 && len(idset.Select(pc.ISR, pc.freeOf(onFullDisk))) >= pc.minISR():

@@ -108,7 +108,7 @@ func (s *script) broker() *metadata.Broker {
 
 // register starts a broker, after a clean shutdown or a crash.
 func (s *script) register(id int32, clean bool) {
-	features := []metadata.FeatureRange{metadata.DeclareLogEnds(), metadata.DeclareDrains()}
+	features := metadata.BrokerFeatures()
 	b := metadata.Broker{ID: id, Epoch: s.image.Version + 1, Features: features}
 	s.apply(&metadata.RegisterBrokerRecord{Broker: b})
 	s.known.Registered(id)

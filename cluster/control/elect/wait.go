@@ -15,7 +15,7 @@ const (
 	stillStarting = "a replica that may have more records may be starting"
 	noAnswer      = "a replica has not reported where its log ends"
 	unreadable    = "a log that may have more records cannot be opened, or its disk hangs"
-	notComparable = "a broker of Kafka or of an earlier release cannot report where its log ends"
+	notComparable = "a broker of Kafka cannot report where its log ends"
 )
 
 // InheritWaits lets a new controller continue the waits of its predecessor as soon as a replica's broker reaches it.

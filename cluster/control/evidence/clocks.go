@@ -34,7 +34,7 @@ func NewClocks(self int32, own clock.Clock) *Clocks {
 	return &Clocks{self: self, clock: own, started: own.Now(), readings: map[int32]clock.Reading{}}
 }
 
-// Record takes a node's time in Unix milliseconds. That is 0 from Kafka and earlier releases.
+// Record takes a node's time in Unix milliseconds. That is 0 from Kafka.
 func (c *Clocks) Record(node int32, ms int64) {
 	if ms != 0 && node != c.self {
 		c.mu.Lock()

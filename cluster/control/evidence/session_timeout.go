@@ -38,9 +38,7 @@ func (v *View) SessionTimeout(b *metadata.Broker) time.Duration {
 	}
 	interval, declared := b.DeclaredHeartbeat()
 	if !declared {
-		if !b.EarlyRelease() {
-			interval = kafkaHeartbeat
-		}
+		interval = kafkaHeartbeat
 		if p := v.Broker(b.ID).timing; p.epoch == b.Epoch {
 			interval = max(interval, p.interval)
 		}

@@ -80,7 +80,7 @@ func (t *Tracker) refusalConfirmed(image *metadata.MetadataImage, id int32) bool
 	witnesses := map[int32]bool{}
 	for _, b := range image.Brokers() {
 		session := &t.Broker(b.ID).session
-		witnesses[b.ID] = b.ID != t.cfg.Local && b.Drains() && !session.refuses
+		witnesses[b.ID] = b.ID != t.cfg.Local && !b.RunsKafka() && !session.refuses
 		if witnesses[b.ID] && slices.Contains(session.refusing, id) {
 			return true
 		}

@@ -60,7 +60,7 @@ type Config struct {
 	// Time takes protocol.TagTime from each heartbeat response, and whether it was sent. It is called like Slow. Optional.
 	Time func(majorityMs int64, sent bool)
 
-	// Leaders takes the leases. Optional. AssumedLease applies if the controller is of Kafka or an earlier release.
+	// Leaders takes the leases. Optional. AssumedLease applies if the controller runs Kafka.
 	Leaders      Leaders
 	AssumedLease time.Duration
 
@@ -195,13 +195,7 @@ func (m *Member) Start() {
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, e.Port, e.SecurityProtocol
 		req.Listeners = append(req.Listeners, l)
 	}
-	features := append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval), metadata.DeclareMoveRates())
-	if m.cfg.LogEnds != nil {
-		features = append(features, metadata.DeclareLogEnds())
-	}
-	if m.cfg.Leaders != nil {
-		features = append(features, metadata.DeclareDrains())
-	}
+	features := append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval))
 	for _, f := range append(features, m.cfg.Declared...) {
 		one := kmsg.NewBrokerRegistrationRequestFeature()
 		one.Name, one.MinSupportedVersion, one.MaxSupportedVersion = f.Name, f.Min, f.Max

@@ -83,10 +83,10 @@ func (f *fetcher) waitsForSync() bool {
 	return f.processing != nil || (f.syncing > 0 && !mayOverlap)
 }
 
-// leaderTakesUnsynced is false for Apache Kafka and earlier releases. They would send the same records again.
+// leaderTakesUnsynced is false for Apache Kafka, which would send the same records again.
 func (f *fetcher) leaderTakesUnsynced() bool {
 	b, ok := f.cfg.Image().Broker(f.leader)
-	return ok && b.TakesUnsynced()
+	return ok && !b.RunsKafka()
 }
 
 // ready reports whether a fetch may list the partition, and then updates part.synced. It may not if the log

@@ -51,7 +51,7 @@ func (w *Writer) destination(s *configs.DeadLetters, source int32) (destination,
 	if !settings.AcceptsDeadLetters {
 		return refuse("the topic does not set %s=true", configs.AcceptsDeadLetters)
 	}
-	if settings.Schemas.Enabled() && image.KServerVersion() >= metadata.SchemaValidationLevel {
+	if settings.Schemas.Enabled() && image.HasOwnFeatures() {
 		return refuse("the topic validates schemas, and a dead letter may have none")
 	}
 	return destination{

@@ -87,7 +87,7 @@ func (s *survey) findHiddenTopics(ctx context.Context) {
 // findTieredTopics finds the topics in Kafka's tiered storage. At the level that kserver's own needs, no Kafka is left
 // that could have any.
 func (s *survey) findTieredTopics(ctx context.Context) {
-	if s.Features[metadata.KServerFeature] >= metadata.TieredStorageLevel {
+	if s.Features[metadata.KServerFeature] >= metadata.OwnFeaturesLevel {
 		return
 	}
 	described, failed := describe(ctx, s.broker(s.describer()), kmsg.ConfigResourceTypeTopic, s.topics.Names(), []string{tieredKey})
