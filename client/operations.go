@@ -18,8 +18,8 @@ import (
 )
 
 // ErrUnsupported means that the broker or its controller does not have one of kserver's private APIs: it
-// is Apache Kafka, or an earlier release of kserver.
-var ErrUnsupported = errors.New("the brokers or controllers are Apache Kafka or an earlier release of kserver")
+// is Apache Kafka.
+var ErrUnsupported = errors.New("the brokers or controllers are Apache Kafka")
 
 // PrivateAPIs returns the options that a client needs for kserver's private APIs. Config.Options includes them.
 func PrivateAPIs() []kgo.Opt {
@@ -70,11 +70,7 @@ func AlterBalancer(ctx context.Context, cl *kgo.Client, order operations.AlterBa
 // EvenTraffic asks the controller to relieve the busiest broker of a measurement, or with validateOnly for the plan.
 func EvenTraffic(ctx context.Context, cl *kgo.Client, m operations.Measurement, validateOnly bool) (operations.TrafficPlan, error) {
 	order := operations.AlterBalancer{Action: operations.EvenTraffic, Measurement: &m, ValidateOnly: validateOnly}
-	plan, err := callJSON[operations.TrafficPlan](ctx, cl, "the balancer", &protocol.AlterBalancerRequest{}, order)
-	if errors.Is(err, kerr.InvalidRequest) && strings.Contains(err.Error(), "unknown field") {
-		err = Failf(ExitUnsupported, "balancing by traffic: %w", ErrUnsupported)
-	}
-	return plan, err
+	return callJSON[operations.TrafficPlan](ctx, cl, "the balancer", &protocol.AlterBalancerRequest{}, order)
 }
 
 // Restore brings back metadata from a backup. The error matches ErrUnsupported if the broker or the controller
@@ -103,14 +99,10 @@ func CheckRestore(ctx context.Context, cl *kgo.Client, broker int32, what operat
 
 // DescribeHistory returns the last hour of a broker's metrics, or of its traffic in a topic unless that is "". The
 // error matches ErrUnsupported if the broker keeps no such history.
-func DescribeHistory(ctx context.Context, cl *kgo.Client, broker int32, topic string) (h operations.History, err error) {
+func DescribeHistory(ctx context.Context, cl *kgo.Client, broker int32, topic string) (operations.History, error) {
 	subject := fmt.Sprint("the metrics of broker ", broker)
 	query := operations.DescribeHistory{Topic: topic}
-	h, err = callJSON[operations.History](ctx, Only{cl.Broker(int(broker))}, subject, &protocol.DescribeHistoryRequest{}, query)
-	if errors.Is(err, kerr.InvalidRequest) { // it does not know the argument
-		err = Failf(ExitUnsupported, "%s: %w", subject, ErrUnsupported)
-	}
-	return h, err
+	return callJSON[operations.History](ctx, Only{cl.Broker(int(broker))}, subject, &protocol.DescribeHistoryRequest{}, query)
 }
 
 // Only sends requests to one broker, and retries them if the connection fails.

@@ -59,7 +59,7 @@ func CollectUsage(ctx context.Context, to map[int32]kmsg.Requestor, what operati
 		case err == nil:
 			u.add(id, found[i])
 		case errors.Is(err, ErrUnsupported):
-			u.NotReported = append(u.NotReported, Unreported{id, "it runs Apache Kafka or an earlier release of kserver"})
+			u.NotReported = append(u.NotReported, Unreported{id, "it runs Apache Kafka"})
 		case errors.Is(err, context.DeadlineExceeded):
 			u.NotReported = append(u.NotReported, Unreported{id, "it did not respond in time"})
 		default:
@@ -118,7 +118,7 @@ func (u Usage) Unchecked() (clauses []string) {
 	}
 	if len(unknownCPU) > 0 {
 		clauses = append(clauses, fmt.Sprintf("a lack of CPU on broker %s, which would look like a slow disk: "+
-			"its release or its kernel does not report that", strings.Join(unknownCPU, ", ")))
+			"its kernel does not report that", strings.Join(unknownCPU, ", ")))
 	}
 	return clauses
 }

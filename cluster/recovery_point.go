@@ -36,7 +36,7 @@ func (n *Node) askForPoint(broker int32, what operations.TakePoint, done func(*o
 func obstacleIn(broker int32, resp kmsg.Response, err error) (obstacle *operations.Obstacle) {
 	switch r, _ := resp.(*protocol.TakePointResponse); {
 	case errors.Is(err, peer.ErrUnsupported):
-		return operations.BrokerObstacle(broker, "it runs a release without recovery points")
+		return operations.BrokerObstacle(broker, "it runs Apache Kafka")
 	case err != nil:
 		return operations.BrokerObstacle(broker, "it does not respond")
 	case r.ErrorCode != 0 || json.Unmarshal(r.Result, &obstacle) != nil:

@@ -83,7 +83,6 @@ func TestClientsGetNoSecrets(t *testing.T) {
 			bob, _ := nodes.nodes[1].image().ScramCredential("bob", int8(kadm.ScramSha256))
 			ask := func(cl *kgo.Client) (report recovery.Report, keys bool) {
 				req := &protocol.DescribeLogsRequest{Arguments: []byte(`{"snapshot_after":{}}`)}
-				req.UnknownTags.Set(protocol.TagTakesRedacted, nil)
 				r, err := cl.SeedBrokers()[0].Request(testContext(t), req)
 				if err != nil {
 					t.Fatal(err)

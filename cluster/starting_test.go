@@ -166,7 +166,7 @@ func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
 	}{
 		"refusal":                  {2, protocol.RaftMessagesResponse{ErrorCode: int16(protocol.ClusterAuthorizationFailed)}},
 		"another cluster":          {2, protocol.RaftMessagesResponse{ErrorCode: int16(protocol.InconsistentClusterID)}},
-		"earlier release":          {2, protocol.RaftMessagesResponse{Holds: true}},
+		"no state":                 {2, protocol.RaftMessagesResponse{Holds: true}},
 		"two empty disks of three": {3, protocol.RaftMessagesResponse{}},
 	} {
 		t.Run(name, func(t *testing.T) {

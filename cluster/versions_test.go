@@ -73,3 +73,24 @@ func TestFirstMetadataFetchHasTheLevel(t *testing.T) {
 		t.Errorf("metadata.version is %d at offset %d", image.MetadataVersion(), image.Version)
 	}
 }
+
+// Only nodes are refused. An old command or link is a client like any other.
+func TestNodeOfAnOldReleaseIsRefused(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "epoll", t.TempDir())
+	defer stopBroker(t, b)
+	for release, old := range map[string]bool{"0.4.0": true, "0.7.0": true, "0.8.0": false, "0.10.0": false, "1.2.3": false, "0.0.0": false} {
+		for _, isNode := range []bool{false, true} {
+			req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: protocol.PrivateSoftwareName, ClientSoftwareVersion: release}
+			if isNode {
+				protocol.NodeIdentity{NodeID: 3}.AddTo(&req.UnknownTags)
+			}
+			c, resp := dialRaw(t, b), &kmsg.ApiVersionsResponse{Version: req.Version}
+			c.send(1, req)
+			c.receive(1, resp)
+			if refused := resp.ErrorCode != 0; refused != (old && isNode) {
+				t.Errorf("%s, a node: %t: error %d", release, isNode, resp.ErrorCode)
+			}
+		}
+	}
+}

@@ -18,7 +18,7 @@ func futurePath(tp TopicPartition, from, to *logDir) string {
 }
 
 // departedPath is what the log's own directory is renamed to once the copy is complete. It has the name of
-// a stray log, which Kafka and earlier releases never delete.
+// a stray log, which Kafka never deletes.
 func departedPath(tp TopicPartition, from, to *logDir) string {
 	return filepath.Join(from.Path, ondisk.RetiredDirName(tp, to.meta.DirectoryID, ondisk.StrayDirSuffix))
 }

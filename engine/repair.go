@@ -19,7 +19,7 @@ import (
 //	   ^                             |
 //	   +--------UndoRepair-----------+
 //
-// The old copy has the name of a stray log, which Kafka and earlier releases leave alone. damageFile
+// The old copy has the name of a stray log, which Kafka leaves alone. damageFile
 // names it before it is renamed. If startup finds an old copy but no log, it puts the old copy back, so
 // a crash at any point leaves either the old log, or both copies, or a finished repair.
 //

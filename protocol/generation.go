@@ -28,7 +28,7 @@ func (g Generation) AddTo(tags *kmsg.Tags) {
 	tags.Set(TagGeneration, kbin.AppendUuid(kbin.AppendInt32(nil, g.Number), g.ID))
 }
 
-// GenerationIn returns the Generation in tags, if there is a valid one. Kafka and release 0.2.0 send none.
+// GenerationIn returns the Generation in tags, if there is a valid one. Kafka sends none.
 func GenerationIn(tags *kmsg.Tags) (Generation, bool) {
 	value, _ := Tag(tags, TagGeneration)
 	b := kbin.Reader{Src: value}

@@ -1,6 +1,9 @@
 package protocol
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -16,6 +19,17 @@ type NodeIdentity struct {
 	ClusterID string
 	// SASL is true if the node expects SASL authentication on this connection.
 	SASL bool
+}
+
+// ErrOldNode is why a node neither accepts nor opens a connection to a kserver node from before the last release.
+var ErrOldNode = errors.New("the other node runs a release before 0.8.0: " +
+	"upgrade all nodes to 0.8.0 first, or stop them all before you upgrade any")
+
+// IsOldRelease reports whether ErrOldNode applies to the ClientSoftwareVersion of a node.
+func IsOldRelease(version string) bool {
+	var minor int
+	_, err := fmt.Sscanf(version, "0.%d.", &minor)
+	return err == nil && minor > 0 && minor < 8 // 0.0.0 is a build that is no release
 }
 
 // tagNodeIdentity is far above the tags that Kafka assigns, which count from 0.

@@ -58,7 +58,7 @@ const (
 	// Generation of the sender's log.
 	TagGeneration = 10_020
 	// TagTakesRedacted is in a DescribeLogs request, and is empty: the sender can use metadata without secrets.
-	// It is not an argument, because earlier releases refuse unknown arguments.
+	// Only a node of 0.8.0 asks for it.
 	TagTakesRedacted = 10_021
 	// TagLease is in a BrokerHeartbeat response: the duration of the broker's lease (metadata.Lease).
 	TagLease = 10_030

@@ -7,5 +7,5 @@
 //  2. A broker that joins with a value that no other broker has is held back, until that changes (differences.go). It does not count for
 //     the first rule, or several new brokers with one wrong file would outvote the old ones. It gets no replicas unasked.
 //
-// Kafka's brokers and early releases declare nothing, and do not count.
+// Kafka's brokers declare nothing, and do not count.
 package agreement

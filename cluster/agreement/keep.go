@@ -167,7 +167,7 @@ func (m *Minimum) duration(key string, unit time.Duration) time.Duration {
 	}
 	var values []int64
 	for _, b := range m.brokers {
-		if n, err := strconv.ParseInt(b.values[key], 10, 64); err == nil { // earlier releases do not declare it
+		if n, err := strconv.ParseInt(b.values[key], 10, 64); err == nil { // a stored registration may lack it
 			values = append(values, n)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // level of settings overrides the levels below it, whichever of the keys it uses.
 
 // WriteCaching is the topic key that acknowledges records from the page cache, and DefaultWriteCaching
-// the broker key with its default. Apache Kafka and earlier releases do not have them.
+// the broker key with its default. Apache Kafka does not have them.
 const (
 	WriteCaching        = "write.caching"
 	DefaultWriteCaching = "log." + WriteCaching
@@ -47,7 +47,7 @@ func (k flushKeys) check(settings map[string]string) error {
 }
 
 // override returns flush.messages after one more level of settings. If the level contradicts
-// itself, which an earlier release cannot prevent, records are synced.
+// itself, which Kafka's controller cannot prevent, records are synced.
 func (k flushKeys) override(inherited int64, settings map[string]string) int64 {
 	switch cached, synced, messages := k.read(settings); {
 	case synced:

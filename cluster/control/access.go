@@ -146,25 +146,14 @@ func (a *Access) clusterACLs() []byte {
 
 // learnACLs records the ACLs in another controller's response to a request with Ask set.
 func (a *Access) learnACLs(from quorum.Member, resp *protocol.RaftMessagesResponse) {
-	if a.stored.Load() == nil {
+	if a.stored.Load() == nil || resp.Metadata == nil {
 		return
-	}
-	state := resp.Metadata
-	if state == nil {
-		if resp.ErrorCode != 0 {
-			return
-		}
-		// An earlier release reports only whether it has metadata. If it has, it holds at least the first
-		// record.
-		if state = (&protocol.MetadataState{Offset: -1}); resp.Holds {
-			state.Offset = 0
-		}
 	}
 	acls, err := decodeClusterACLs(resp.ClusterACLs)
 	if err != nil {
 		a.cfg.Logger.Warn("cannot decode the ACLs sent by another controller", "node", from.ID, "err", err)
 	}
-	a.learned.add(from.ID, *state, acls)
+	a.learned.add(from.ID, *resp.Metadata, acls)
 }
 
 // decodeClusterACLs reads the result of clusterACLs. It returns nil for nil.

@@ -44,10 +44,7 @@ func generationOf(s quorum.Status) protocol.Generation {
 func (g *generations) rejection(m *protocol.RaftMessagesRequest) *protocol.RaftMessagesResponse {
 	s := g.quorum.raft.Status()
 	own := generationOf(s)
-	theirs, told := protocol.GenerationIn(&m.UnknownTags)
-	if !told && (m.Empty || g.quorum.isMember(m.From)) { // an earlier release, which may have joined after the recovery
-		return nil
-	}
+	theirs, _ := protocol.GenerationIn(&m.UnknownTags)
 	if !own.Conflicts(theirs) {
 		return nil
 	}

@@ -54,7 +54,7 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 		p.clocks.Record(to.ID, resp.TimeMs)
 		p.Quorum.raft.SetLimit(to.ID, int(resp.MaxRequestBytes))
 		p.checks.noteResponse(to, protocol.ErrorCode(resp.ErrorCode))
-		if resp.ErrorCode == 0 && len(resp.Messages) > 0 { // an earlier release returns the messages that it rejects
+		if resp.ErrorCode == 0 && len(resp.Messages) > 0 {
 			p.Quorum.raft.Receive(quorum.Message{From: to.ID, Holds: resp.Holds, Raft: resp.Messages, Asked: sent}, nil)
 		}
 	})

@@ -51,8 +51,8 @@ type controllerAPIs struct {
 	versions map[int16]protocol.VersionRange // by API key; never modified
 }
 
-// ControllerAPIs returns the API versions of an active controller that may run an older release than this
-// node, by API key. It returns nil if there is no such controller, or none has responded yet. It does not
+// ControllerAPIs returns the API versions of an active controller that may run an older release of Kafka
+// or kserver, by API key. It returns nil if there is no such controller, or none has responded yet. It does not
 // block: after an election it returns the versions of the previous controller, and asks the new one.
 func (p *Plane) ControllerAPIs() map[int16]protocol.VersionRange {
 	if p.Image().MetadataVersion() == metadata.MetadataVersion {

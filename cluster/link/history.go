@@ -8,12 +8,11 @@ import (
 	"kserver/protocol/operations"
 )
 
-// describeHistory adds what the metadata and the leader know of a partition's past. A leader of an earlier release
-// reports only that it is unverified.
+// describeHistory adds what the metadata and the leader know of a partition's past.
 func describeHistory(p *operations.MirrorPartition, stored, reported metadata.MirrorHistory) {
 	h := stored.Merge(reported)
 	p.Doubts, p.OvertakenAt = h.Doubts, h.OvertakenAt
-	p.Unverified = h.Doubts > h.Verified || (p.Unverified && reported.Doubts == 0)
+	p.Unverified = h.Doubts > h.Verified
 }
 
 // planVerified returns the steps that store the results of kserver link verify.

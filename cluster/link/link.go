@@ -136,7 +136,7 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 				}
 			}
 			p.stored = histories[i]
-			// A topic that has become a mirror in place has no first copy, and earlier releases store only the ends.
+			// A topic that has become a mirror in place has no first copy, and a stored link may have ends without a history.
 			if p.history = p.history.Merge(histories[i]); m.FirstEpoch == 0 || (histories[i] == metadata.MirrorHistory{} && p.storedEnd > 0) {
 				p.history.CaughtUp = 1
 			}

@@ -11,7 +11,7 @@ import (
 // version 3, or 4 if it has cordoned log directories. All versions from 0 are read.
 type RegisterBrokerRecord struct{ Broker }
 
-// tagDownSince holds Broker.DownSince in a snapshot. Kafka and earlier releases skip it.
+// tagDownSince holds Broker.DownSince in a snapshot. Kafka skips it.
 const tagDownSince = 10_000
 
 func (r *RegisterBrokerRecord) kind() (recordType, int16) {

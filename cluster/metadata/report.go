@@ -117,7 +117,7 @@ func DecodeTime(tags *kmsg.Tags) (ms int64, found bool) {
 
 // DirSet holds some of a broker's log directories. The zero value is empty.
 type DirSet struct {
-	// All stands for the whole broker. Earlier releases name no directories.
+	// All stands for the whole broker.
 	All bool
 	IDs []UUID
 }

@@ -39,7 +39,7 @@ func ParsePartitionID(text string) PartitionID {
 // Usage is a broker's report of its disk use. It is not a metadata record: it is sent to the controller
 // in a heartbeat (protocol.TagUsage). It is immutable, and Size accepts nil for a missing report.
 type Usage struct {
-	// Dirs holds the log directories that are online. An earlier release reports only their sum, which is one
+	// Dirs holds the log directories that are online. A report without room for them has only their sum, which is one
 	// directory without an id.
 	Dirs []DirUsage
 	// Sizes holds the bytes of the largest replicas.
@@ -59,7 +59,7 @@ type DirUsage struct {
 func (d DirUsage) Capacity() int64 { return max(1, d.Used+d.Free+d.Deleted) }
 
 // A report lists the figures of a directory like the sizes of partitions: its id is the topic id, and these are
-// the indexes. An earlier release then reads the report, and never looks them up.
+// the indexes.
 const (
 	dirUsed int32 = -1 - iota // comes first
 	dirFree

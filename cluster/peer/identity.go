@@ -14,7 +14,7 @@ import (
 // connection is verified before it carries a request, with the best method that the remote end supports:
 //
 //	kserver                      protocol.NodeIdentity in ApiVersions, before the login
-//	earlier kserver, Kafka 4.4   ApiVersions version 5 (KIP-1242)
+//	Kafka 4.4                    ApiVersions version 5 (KIP-1242)
 //	earlier Kafka                DescribeCluster and DescribeConfigs, as far as ACLs allow them
 //
 // An id that either end does not know is not compared.

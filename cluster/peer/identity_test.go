@@ -31,6 +31,8 @@ type resident struct {
 	cluster string
 	code    protocol.ErrorCode
 	beats   atomic.Int32
+	// oldestConfigs is the first version of DescribeConfigs that it serves.
+	oldestConfigs int16
 }
 
 func (n *resident) answer(req kmsg.Request) kmsg.Response {
@@ -42,7 +44,7 @@ func (n *resident) answer(req kmsg.Request) kmsg.Response {
 		newest := map[string]int16{introduces: 5, expects: 5, describes: 4}[n.kind]
 		resp := protocol.ApiVersionsResponse(req.Version, []protocol.VersionRange{
 			{Key: protocol.KeyApiVersions, Max: newest}, {Key: int16(kmsg.Heartbeat), Max: 4},
-			{Key: int16(kmsg.DescribeCluster), Max: 2}, {Key: int16(kmsg.DescribeConfigs), Max: 4},
+			{Key: int16(kmsg.DescribeCluster), Max: 2}, {Key: int16(kmsg.DescribeConfigs), Min: n.oldestConfigs, Max: 4},
 		}, protocol.Features{})
 		if n.kind == introduces {
 			protocol.NodeIdentity{NodeID: n.id, ClusterID: n.cluster}.AddTo(&resp.UnknownTags)
@@ -144,6 +146,17 @@ func TestWrongNodeIsDropped(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// Kafka 4 and the releases before 0.8.0 both lack version 0 of DescribeConfigs.
+func TestOldReleaseIsNotCalled(t *testing.T) {
+	for kind, want := range map[string]error{introduces: protocol.ErrOldNode, expects: nil, describes: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			if err := newCaller(t, "ours", &resident{kind: kind, id: 1, cluster: "ours", oldestConfigs: 1}).call(); !errors.Is(err, want) {
+				t.Errorf("%s: %v, want %v", kind, err, want)
+			}
+		})
 	}
 }
 

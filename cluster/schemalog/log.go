@@ -321,8 +321,8 @@ func (l *Log) send(broker int32, class string, r *request, timeout time.Duration
 func peerError(leader int32, err error) error {
 	switch {
 	case errors.Is(err, peer.ErrUnsupported):
-		return fmt.Errorf("%w that can serve it: broker %d leads %s, and runs Apache Kafka or an earlier release of kserver; "+
-			"upgrade it, or move the leadership", store.ErrNoLeader, leader, protocol.SchemasTopic)
+		return fmt.Errorf("%w that can serve it: broker %d leads %s, and runs Apache Kafka; "+
+			"replace it, or move the leadership", store.ErrNoLeader, leader, protocol.SchemasTopic)
 	case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrBusy):
 		return fmt.Errorf("%w: broker %d: %v", store.ErrNoLeader, leader, err)
 	}

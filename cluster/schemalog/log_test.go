@@ -122,7 +122,7 @@ func TestPeerErrors(t *testing.T) {
 			t.Error(peerError(2, err))
 		}
 	}
-	if got := peerError(2, peer.ErrUnsupported).Error(); !strings.Contains(got, "runs Apache Kafka or an earlier release") {
+	if got := peerError(2, peer.ErrUnsupported).Error(); !strings.Contains(got, "runs Apache Kafka") {
 		t.Error(got)
 	}
 }

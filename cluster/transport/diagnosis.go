@@ -35,6 +35,8 @@ func (s *Security) explain(n *configs.Network, to peer.Node, err error) (Misconf
 	case isError[*peer.WrongNodeError](err):
 		m.What = "the wrong node responds at the address of another node"
 		m.Fix = "if this persists, correct DNS, " + addresses + ", or log.dirs"
+	case errors.Is(err, protocol.ErrOldNode):
+		m.What, m.Fix = "refusing a node", "follow docs/upgrade.md"
 	case errors.Is(err, peer.ErrNotAuthorized):
 		m.What = "another node does not authorize this node"
 		m.Fix = "add " + s.principal(to.Listener) + " to super.users on all nodes, or allow it ClusterAction on the cluster; " +

@@ -12,7 +12,7 @@ type Backup struct {
 	SnapshotsLagMs int64 `json:"snapshots_lag_ms"`
 	OffsetsLagMs   int64 `json:"offsets_lag_ms"`
 	MetadataLagMs  int64 `json:"metadata_lag_ms"` // LagUnknown if no broker has reported
-	// Unreported lists the brokers that are down, have no store, or run an earlier release.
+	// Unreported lists the brokers that are down or have no store.
 	Unreported []int32        `json:"unreported,omitempty"`
 	Problems   []StoreProblem `json:"problems,omitempty"`
 	// Refused counts the partitions that are not uploaded, because their logs lack records that the bucket has.

@@ -62,7 +62,7 @@ type Node struct {
 	SlowLogDir bool `json:"slow_log_dir,omitempty"`
 	SlowLink   bool `json:"slow_link,omitempty"`
 	SlowCPU    bool `json:"slow_cpu,omitempty"`
-	// Logins is empty for a node that is down, or of a release without this report.
+	// Logins is empty for a node that is down, or runs Kafka.
 	Logins Logins `json:"logins,omitzero"`
 	// Replicas counts the node's replicas, and Leaders the partitions that it leads.
 	Replicas int `json:"replicas"`

@@ -10,7 +10,7 @@ const (
 
 // DescribeHistory holds the arguments of that request.
 type DescribeHistory struct {
-	// Topic limits the History to the BytesIn and BytesOut of one topic. Earlier releases reject it.
+	// Topic limits the History to the BytesIn and BytesOut of one topic.
 	Topic string `json:"topic,omitempty"`
 }
 

@@ -23,7 +23,7 @@ type BrokerLoad struct {
 	Sync Mean `json:"disk_sync,omitzero"`
 	// Followers has the time that each follower took to receive and sync this broker's records.
 	Followers map[int32]Mean `json:"followers,omitempty"`
-	// CPU is nil if the broker is of an earlier release, or its kernel does not show how long it waits for a CPU.
+	// CPU is nil if the broker's kernel does not show how long it waits for a CPU.
 	CPU *CPUShortage `json:"cpu_shortage,omitempty"`
 }
 

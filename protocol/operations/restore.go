@@ -18,8 +18,6 @@ type Restore struct {
 	Topic *RestoredTopic `json:"topic,omitempty"`
 	// Credentials are restored unless their user has a password, for any mechanism.
 	Credentials []RestoredUser `json:"credentials,omitempty"`
-	// User is restored unless it has a password for the same mechanism. The command of earlier releases sends it.
-	User *RestoredUser `json:"user,omitempty"`
 	// NextProducerID is the lowest producer id that the cluster may hand out from now on.
 	NextProducerID int64 `json:"nextProducerId,omitempty"`
 	// ReservedSchemaID is the id up to which the schema registry gives no ids from now on, in any context.
@@ -92,7 +90,7 @@ type CheckRestore struct {
 	// Store asks for the fingerprint of the object that Probe names, or else of the bucket's owner.
 	Store bool   `json:"store,omitempty"`
 	Probe string `json:"probe,omitempty"`
-	// Copies asks whether the broker keeps the records of an unfinished copy of a topic. Releases that do not, refuse the field.
+	// Copies is ignored. The commands of 0.8.0 send it, and an unknown field is refused.
 	Copies bool `json:"copies,omitempty"`
 	// Partitions asks the broker to read the last restored record of those that it leads.
 	Partitions []RestoredPartition `json:"partitions,omitempty"`

@@ -8,7 +8,7 @@ import (
 // UsageSeconds is the period over which a broker averages the rates of a Usage.
 const UsageSeconds = 4
 
-// DescribeUsage holds the arguments of that request. Earlier releases accept only the zero value.
+// DescribeUsage holds the arguments of that request.
 type DescribeUsage struct {
 	View UsageView `json:"view,omitempty"`
 	// Topic limits ViewPartitions to one topic.

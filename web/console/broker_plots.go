@@ -68,7 +68,7 @@ func (v *visit) topicPlots(m *metadata, topic string) clusterPlots {
 
 func explainHistory(err error) string {
 	if errors.Is(err, client.ErrUnsupported) {
-		return "Apache Kafka and earlier releases of kserver keep no history of these metrics."
+		return "Apache Kafka keeps no history of these metrics."
 	}
 	return explain(err).message
 }

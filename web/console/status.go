@@ -38,7 +38,7 @@ func (c *connection) Status(ctx context.Context, m *metadata) (status, error) {
 	})
 }
 
-// describeStatus asks the console's own broker, because other brokers may run an earlier release.
+// describeStatus asks the console's own broker, because other brokers may run Kafka.
 func (c *connection) describeStatus(ctx context.Context) (*operations.Status, error) {
 	return client.DescribeStatus(ctx, client.Only{Broker: c.Client.SeedBrokers()[0]})
 }
@@ -49,7 +49,7 @@ func explainStatus(err error) string {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return "The status of the cluster requires the Describe permission on the cluster."
 	case errors.Is(err, client.ErrUnsupported):
-		return "Apache Kafka and earlier releases of kserver do not report the status of the cluster."
+		return "Apache Kafka does not report the status of the cluster."
 	}
 	return explain(err).message
 }

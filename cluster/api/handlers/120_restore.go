@@ -68,8 +68,5 @@ func restoredResource(what *operations.Restore) (resource string) {
 			resource += user
 		}
 	}
-	if what.User != nil {
-		resource += "user " + what.User.Name
-	}
 	return strings.TrimSpace(resource)
 }

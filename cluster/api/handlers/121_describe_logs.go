@@ -25,7 +25,6 @@ func handle121DescribeLogs(b *Broker, r *Request) {
 		return
 	}
 	arguments.WithSecrets = r.mayReadSecrets(b)
-	_, arguments.TakesRedacted = protocol.Tag(&req.UnknownTags, protocol.TagTakesRedacted)
 	report, err := b.DescribeLogs(arguments)
 	if err == nil {
 		resp.Result, err = json.Marshal(report)

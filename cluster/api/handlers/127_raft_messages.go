@@ -19,8 +19,7 @@ func handle127RaftMessages(b *Broker, r *Request) {
 		return
 	}
 	if to, ok := quorum.Addressee(req.Messages); ok && to != b.Configs.NodeID {
-		// Earlier releases do not check which node they reached. Closing the connection makes them
-		// resolve the host name again.
+		// Closing the connection makes the sender resolve the host name again.
 		r.Close(fmt.Errorf("node %d sent Raft messages for node %d to this node", req.From, to))
 		return
 	}

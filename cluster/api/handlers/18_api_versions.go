@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,7 +15,7 @@ import (
 // Forwarded APIs are limited to the versions of an older active controller. An
 // unsupported version gets a version 0 response with UNSUPPORTED_VERSION and this API's own range,
 // without its body being read; the client then retries (KIP-511). Another kserver node gets a
-// protocol.NodeIdentity in return for its own. Only kserver's own clients are told the private APIs.
+// protocol.NodeIdentity in return for its own, unless its release is too old. Only kserver's own clients are told the private APIs.
 // v3 flexible, client software, features (KIP-584) · v4 includes features whose minimum is 0 · v5
 // expected cluster and node (KIP-1242). Unlike Kafka, kserver also checks them before SASL
 // authentication and on controller listeners.
@@ -31,6 +32,13 @@ func handle18APIVersions(b *Broker, r *Request) {
 	}
 	if code := protocol.CheckApiVersions(&req, b.ClusterID(), b.Configs.NodeID); code != protocol.None {
 		r.Reply(protocol.ApiVersionsError(r.Version, code))
+		return
+	}
+	if node, isNode := protocol.NodeIdentityIn(&req.UnknownTags); isNode && protocol.IsOldRelease(req.ClientSoftwareVersion) {
+		if b.nodeWarnings.Allow(misconfiguredNode{host: r.Client.Host, node: node.NodeID}, time.Now()) {
+			r.Logger.Error("refusing a node", "node", node.NodeID, "peer", r.Client.Addr, "err", protocol.ErrOldNode)
+		}
+		r.Reply(protocol.ApiVersionsError(r.Version, protocol.UnsupportedVersion))
 		return
 	}
 	r.Client.SoftwareName = strings.Clone(req.ClientSoftwareName)

@@ -64,7 +64,7 @@ func (s *survey) describeDirs(broker int32) (dirs []planner.Dir) {
 	b, registered := s.image.Broker(broker)
 	for _, d := range dirsOf(s.usage[broker]) {
 		failed := registered && !slices.Contains(b.LogDirs, d.ID) // since the report
-		if d.ID.IsZero() {                                        // an earlier release cannot create a replica again in another directory
+		if d.ID.IsZero() {                                        // the report had no room to name the directories
 			failed = slices.Contains(s.disksLost, broker)
 		}
 		dirs = append(dirs, planner.Dir{

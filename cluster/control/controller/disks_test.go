@@ -26,27 +26,21 @@ func (f *fleet) beatStalled(id int32) *kmsg.BrokerHeartbeatResponse {
 func dirOf(broker byte) metadata.DirSet { return metadata.DirSet{IDs: []metadata.UUID{{broker}}} }
 
 func TestFullBrokerLeadsWhereNobodyElseCanWrite(t *testing.T) {
-	for name, full := range map[string]func(byte) metadata.DirSet{
-		"this release": dirOf, "an earlier release": func(byte) metadata.DirSet { return metadata.DirSet{All: true} },
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := newDamageCase(t, 2, 2, 3, 4)
-			c.topic("single", 2)
-			for _, id := range []byte{2, 3, 4} {
-				if c.beatWith(int32(id), metadata.BrokerReport{Full: full(id)}).IsFenced {
-					t.Errorf("broker %d is fenced", id)
-				}
-				c.expect("t", "3 1 [2 3 4]")
-				c.expect("single", "2 0 [2]")
-			}
-			c.beat(2, c.epochs[2], false)
-			c.expect("t", "3 1 [2 3 4]")
-			c.beat(4, c.epochs[4], false)
-			c.expect("t", "2 2 [2 3 4]")
-			c.topic("new", 3, 4, 2)
-			c.expect("new", "4 1 [3 4 2]")
-		})
+	c := newDamageCase(t, 2, 2, 3, 4)
+	c.topic("single", 2)
+	for _, id := range []byte{2, 3, 4} {
+		if c.beatWith(int32(id), metadata.BrokerReport{Full: dirOf(id)}).IsFenced {
+			t.Errorf("broker %d is fenced", id)
+		}
+		c.expect("t", "3 1 [2 3 4]")
+		c.expect("single", "2 0 [2]")
 	}
+	c.beat(2, c.epochs[2], false)
+	c.expect("t", "3 1 [2 3 4]")
+	c.beat(4, c.epochs[4], false)
+	c.expect("t", "2 2 [2 3 4]")
+	c.topic("new", 3, 4, 2)
+	c.expect("new", "4 1 [3 4 2]")
 }
 
 func TestFollowerOutOfSpaceLeavesTheISR(t *testing.T) {

@@ -139,12 +139,11 @@ func (c *Controller) actOn(b *metadata.Broker, report *metadata.BrokerReport, ne
 
 // keepsUnfenced reports whether a broker stays unfenced although it asks to be fenced because of its disks. Only a
 // broker that hangs as a whole is fenced, and not if it is the last in an ISR: that would take the partition
-// offline, or lose records in an unclean election. A full broker serves consumers, and is the source of the
-// moves that free its space.
+// offline, or lose records in an unclean election.
 func (c *Controller) keepsUnfenced(b *metadata.Broker) bool {
 	dirs := c.evidence.Broker(b.ID).Dirs()
 	if !dirs.Stalled.All {
-		return dirs.PartlyStalled() || dirs.Full.All // earlier releases ask when all their disks are full
+		return dirs.PartlyStalled()
 	}
 	for t := range c.draft.Topics() {
 		if b.Active() && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return slices.Contains(p.ISR, b.ID) }) {

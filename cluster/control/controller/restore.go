@@ -120,11 +120,7 @@ func planRehearsal(image *metadata.MetadataImage, rehearsal bool) ([]metadata.Re
 
 // planRestoredUsers adds the stored credentials. kept is true if a user keeps another password instead.
 func planRestoredUsers(image *metadata.MetadataImage, req *operations.Restore) (records []metadata.Record, kept bool, _ *protocol.Error) {
-	stored := req.Credentials
-	if req.User != nil {
-		stored = append(slices.Clip(stored), *req.User)
-	}
-	for i, u := range stored {
+	for _, u := range req.Credentials {
 		user := metadata.ScramCredential{
 			User: u.Name, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt, StoredKey: u.StoredKey, ServerKey: u.ServerKey,
 		}
@@ -137,7 +133,7 @@ func planRestoredUsers(image *metadata.MetadataImage, req *operations.Restore) (
 			return nil, false, protocol.Errorf(protocol.UnacceptableCredential, "The stored credential is not valid.")
 		case exists:
 			kept = kept || !slices.Equal(old.StoredKey, u.StoredKey)
-		case i < len(req.Credentials) && slices.ContainsFunc(sasl.ScramMechanisms, hasPassword):
+		case slices.ContainsFunc(sasl.ScramMechanisms, hasPassword):
 			kept = true
 		default:
 			records = append(records, &metadata.UserScramCredentialRecord{ScramCredential: user})

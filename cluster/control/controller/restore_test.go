@@ -78,7 +78,7 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 		"the last leader epoch":   func(r *operations.Restore) { r.Topic.LeaderEpoch = 1<<31 - 1 },
 		"the last producer id":    func(r *operations.Restore) { r.NextProducerID = 1<<63 - 1 },
 		"a user without keys": func(r *operations.Restore) {
-			r.User = &operations.RestoredUser{Name: "u", Mechanism: 1, Iterations: 4096}
+			r.Credentials = []operations.RestoredUser{{Name: "u", Mechanism: 1, Iterations: 4096}}
 		},
 	} {
 		req, version := operations.Restore{Topic: restoredTopic()}, s.draft.Version
@@ -114,25 +114,15 @@ func TestRestoredEndsFitInKafkaStrings(t *testing.T) {
 	}
 }
 
-// A restored topic keeps write.caching if every broker obeys it.
 func TestRestoreWriteCaching(t *testing.T) {
-	for _, upgraded := range []bool{false, true} {
-		s, want := newRestoreStage(t), restoredTopic()
-		for _, b := range s.draft.Brokers() {
-			if with := *b; upgraded {
-				with.Features = append([]metadata.FeatureRange{metadata.DeclareWriteCaching()}, b.Features...)
-				s.write(&metadata.RegisterBrokerRecord{Broker: with})
-			}
-		}
-		want.Configs = map[string]string{"write.caching": "false"}
-		result, err := s.restore(operations.Restore{Topic: want})
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, _ := s.draft.Topic("t")
-		if maps.Equal(got.Configs, want.Configs) != upgraded || strings.Contains(fmt.Sprint(result.Changes), "write.caching") == upgraded {
-			t.Errorf("upgraded %t: settings %v, changes %q", upgraded, got.Configs, result.Changes)
-		}
+	s, want := newRestoreStage(t), restoredTopic()
+	want.Configs = map[string]string{"write.caching": "false"}
+	result, err := s.restore(operations.Restore{Topic: want})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := s.draft.Topic("t"); !maps.Equal(got.Configs, want.Configs) {
+		t.Errorf("settings %v, changes %q", got.Configs, result.Changes)
 	}
 }
 

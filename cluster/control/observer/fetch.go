@@ -99,9 +99,6 @@ func (o *Observer) onFetch(from peer.Node, r kmsg.Response) {
 		o.cfg.Logger.Warn("active controller rejected the metadata fetch", "node", from.ID, "err", code)
 		o.scheduleNext()
 		return
-	case divergesTooEarly(data):
-		o.scheduleNext()
-		return
 	case data.DivergingEpoch.Epoch >= 0:
 		err = o.truncate(data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset)
 	case data.SnapshotID.Epoch >= 0 && data.SnapshotID.EndOffset >= 0:
@@ -114,15 +111,6 @@ func (o *Observer) onFetch(from peer.Node, r kmsg.Response) {
 		return
 	}
 	o.sendNext()
-}
-
-// divergesTooEarly reports whether a diverging epoch comes from a leader that has not yet committed an
-// entry in its own epoch. After such a commit, the high watermark would be past the end of every
-// earlier epoch. In release 0.2.0 such a leader reports its high watermark as its log end offset, so
-// the divergence must be ignored.
-func divergesTooEarly(data *kmsg.FetchResponseTopicPartition) bool {
-	at := data.DivergingEpoch
-	return at.Epoch >= 0 && at.Epoch < data.CurrentLeader.LeaderEpoch && at.EndOffset == data.HighWatermark
 }
 
 // append appends the fetched records and applies those that are committed.

@@ -475,26 +475,6 @@ func fetchOf(o *Observer, epoch int32) *kmsg.FetchRequest {
 	return req
 }
 
-// TestEarlierReleaseBeforeFirstCommit is the same with a controller of release 0.2.0, which says that the logs
-// diverge at its high watermark.
-func TestEarlierReleaseBeforeFirstCommit(t *testing.T) {
-	w := behindLeader(t)
-	w.network.Crash(2)
-	w.network.Join(2, func(req kmsg.Request, answer func(kmsg.Response)) {
-		fetch := req.(*kmsg.FetchRequest)
-		w.sources[2].Fetch(fetch, func(resp *kmsg.FetchResponse) {
-			asked, p := &fetch.Topics[0].Partitions[0], &resp.Topics[0].Partitions[0]
-			if p.ErrorCode == 0 && p.HighWatermark < asked.FetchOffset {
-				p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = asked.LastFetchedEpoch, p.HighWatermark
-			}
-			answer(resp)
-		})
-	})
-	w.change()
-	w.clock.Advance(2 * time.Second)
-	w.firstCommit()
-}
-
 // commit commits n batches on controller 1, and gives the observer time to fetch each.
 func (w *world) commit(n int) {
 	for range n {

@@ -20,8 +20,6 @@ type Request struct {
 	SnapshotAfter *Position `json:"snapshot_after,omitempty"`
 	// WithSecrets allows Report.Snapshot to have secrets. The node that responds sets it, never the sender.
 	WithSecrets bool `json:"-"`
-	// TakesRedacted is true if the request has protocol.TagTakesRedacted.
-	TakesRedacted bool `json:"-"`
 }
 
 // Report is what a node has on its disks. It is the result of DescribeLogs.
@@ -90,7 +88,7 @@ type Answer struct {
 // ReportOf decodes the result of a DescribeLogs request.
 func ReportOf(r kmsg.Response, err error) (*Report, error) {
 	if errors.Is(err, peer.ErrUnsupported) {
-		return nil, errors.New("it runs an earlier release, or Apache Kafka")
+		return nil, errors.New("it runs Apache Kafka")
 	}
 	if err != nil {
 		return nil, err

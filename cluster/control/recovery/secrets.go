@@ -17,19 +17,11 @@ import (
 // The secrets in the metadata are the keys of SCRAM credentials, and passwords in dynamic broker settings.
 // A salt is sent to anybody who starts a login, and the HMAC of a delegation token is not stored.
 
-// withheld is the Snapshot for a sender that may have no secrets, and cannot use redacted metadata. Release 0.3.0
-// fails to decode it. After an error or without a Snapshot, it would go on with older metadata.
-const withheld = "run kserver cluster recover with the newest release of the cluster"
-
 // SetSnapshot adds the metadata at r.Position to the report. While the node has a leader, no recovery is possible, so
 // nobody gets the secrets.
 func (r *Report) SetSnapshot(image *metadata.MetadataImage, req Request) error {
 	into := &r.Snapshot
 	if blanks := blankSecrets(image); len(blanks) > 0 && (!req.WithSecrets || r.Leader >= 0) {
-		if !req.TakesRedacted {
-			r.Snapshot = []byte(withheld)
-			return nil
-		}
 		d := metadata.NewDelta(metadata.NewImage("")) // a copy, because image may have an open transaction
 		if err := d.ApplyAll(append(metadata.Changes(d.Next, image), blanks...)); err != nil {
 			return err

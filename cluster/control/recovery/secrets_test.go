@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/control/snapshots"
 	"kserver/cluster/metadata"
 )
 
@@ -41,7 +40,7 @@ func imageWith(t *testing.T, image *metadata.MetadataImage, records ...metadata.
 
 func answerWith(t *testing.T, node int32, end int64, image *metadata.MetadataImage, withSecrets bool) Answer {
 	report := Report{Node: node, Leader: -1, Position: Position{Epoch: 1, End: end}}
-	if err := report.SetSnapshot(image, Request{WithSecrets: withSecrets, TakesRedacted: true}); err != nil {
+	if err := report.SetSnapshot(image, Request{WithSecrets: withSecrets}); err != nil {
 		t.Fatal(err)
 	}
 	return Answer{Node: node, Report: &report}
@@ -157,16 +156,5 @@ func TestRecoveryPrefersAnswersWithSecrets(t *testing.T) {
 		if plan, image := recoverWith(t, surveyWith(own, answers...)); len(plan.SetAgain) > 0 || len(storedKeys(image)) != 1 {
 			t.Errorf("%s: credentials %q, to set again: %q", name, storedKeys(image), plan.SetAgain)
 		}
-	}
-}
-
-// Release 0.3.0 knows only Snapshot. Without one it goes on with older metadata, and with an invalid one it fails.
-func TestEarlierReleaseFailsWithoutSecrets(t *testing.T) {
-	r := Report{Node: 2, Leader: -1, Position: Position{Epoch: 1, End: 20}}
-	if err := r.SetSnapshot(imageWith(t, nil, scramUser("bob", "1")), Request{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := snapshots.Decode(r.Position.SnapshotID(), r.Snapshot); r.Snapshot == nil || err == nil {
-		t.Errorf("snapshot %q: %v", r.Snapshot, err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
 	"kserver/cluster/configs"
@@ -218,11 +217,6 @@ func pointOf(newest *Topic, points *backup.Points, m *backup.Metadata) *backup.P
 }
 
 func (r *Restorer) checkCopy(ctx context.Context, source *Topic, c *backup.Copy) error {
-	if _, err := r.askBrokers(ctx, operations.CheckRestore{Copies: true}); errors.Is(err, kerr.InvalidRequest) {
-		return fmt.Errorf("%w\n--as needs this release on all nodes", err)
-	} else if err != nil {
-		return err
-	}
 	status, err := ask(ctx, r, func(ctx context.Context) (*operations.Status, error) { return client.DescribeStatus(ctx, r.Client) })
 	if err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
 	"kserver/cluster/metadata"
@@ -42,12 +41,9 @@ func (r *Restorer) send(ctx context.Context, subject string, what operations.Res
 	})
 }
 
-// inspect changes nothing. A controller of an earlier release refuses the request, because it does not know its fields.
+// inspect changes nothing.
 func (r *Restorer) inspect(ctx context.Context) (*target, error) {
 	result, err := r.send(ctx, "the cluster", operations.Restore{ListTopics: true, ValidateOnly: true})
-	if errors.Is(err, kerr.InvalidRequest) {
-		return nil, fmt.Errorf("%w\nthe controller runs an earlier release, which cannot check a restore: upgrade all nodes first", err)
-	}
 	if err != nil {
 		return nil, err
 	}
