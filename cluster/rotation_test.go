@@ -311,12 +311,10 @@ func TestCustomTokenValidator(t *testing.T) {
 	for pair := range slices.Chunk(pairs, 2) {
 		given = append(given, configs.Setting{Key: pair[0], Value: pair[1], Layer: configs.FromEnvironment})
 	}
-	if _, err := configs.ParseBroker(given...); !strings.Contains(fmt.Sprint(err), "would get in") {
-		t.Errorf("a new node: %v", err)
-	}
 	b, stop := startNode(t, 1, append(pairs, key, "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator")...)
 	awaitProblem(t, b, "")
 	stop()
-	b, _ = startNode(t, 1, pairs...)
-	awaitProblem(t, b, key)
+	if _, err := configs.ParseBroker(given...); !strings.Contains(fmt.Sprint(err), "would get in") {
+		t.Errorf("a node with data: %v", err)
+	}
 }

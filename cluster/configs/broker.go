@@ -1,6 +1,8 @@
 package configs
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -265,4 +267,12 @@ const longest = 100 * 365 * 24 * time.Hour
 func millis(ms int64) time.Duration {
 	const most = int64(longest / time.Millisecond)
 	return time.Duration(max(-most, min(ms, most))) * time.Millisecond
+}
+
+// HoldsData reports whether a node has run on these directories before. One of them suffices, because a disk may be new or have failed.
+func (s *Storage) HoldsData() bool {
+	return slices.ContainsFunc(s.AllDirs(), func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, engine.MetaPropertiesFile))
+		return err == nil
+	})
 }

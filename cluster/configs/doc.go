@@ -11,8 +11,7 @@
 //     guarantee (Java policy classes).
 //
 // An unknown key is an error that suggests the nearest known key, unless the key belongs to another
-// distribution of Kafka (vendors.go). On a node that has data, a mistake that an earlier release
-// accepted is only a notice (upgrade.go).
+// distribution of Kafka (vendors.go).
 //
 // # Layers
 //

@@ -128,8 +128,6 @@ func (p *parser) checkLiteral(d *Def, s Setting) bool {
 		why, _, _ := strings.Cut(cause, ";")
 		p.notices = append(p.notices, fmt.Sprintf("%s: %s: %s. The path exists under this literal name and stays in use; "+
 			"to correct the setting, stop the node and move the data first", s.Where, s.shown(false), why))
-	case p.lenient && mayKeepSyntax(d.Name, cause):
-		p.notices = append(p.notices, Problem{Setting: s, Message: cause}.String()+". The node has data, so it uses the value as it is")
 	default:
 		p.problems = append(p.problems, Problem{Setting: s, Message: cause})
 		return false

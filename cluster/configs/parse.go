@@ -29,8 +29,6 @@ type parser struct {
 	notices  []string
 	// withoutSecrets is true for the described settings of another node. Its secrets and files are not available.
 	withoutSecrets bool
-	// lenient is true for a node with data, where some mistakes cause only a notice; see upgrade.go.
-	lenient bool
 }
 
 // ParseBroker builds the effective configuration of a node from settings of any layers. Their order
@@ -46,8 +44,8 @@ func ParseBroker(settings ...Setting) (*Broker, error) {
 	return b, nil
 }
 
-// parseOnce is parse without the exceptions for a node with data.
-func (p *parser) parseOnce(settings []Setting) *Broker {
+// parse collects the problems and notices of the settings. The result must not be used if there are problems.
+func (p *parser) parse(settings []Setting) *Broker {
 	p.take(settings)
 	p.joinNodeID()
 	p.fillDefaults()

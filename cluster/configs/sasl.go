@@ -45,8 +45,6 @@ type OAuth struct {
 	sasl.OAuthConfig
 	// Keys configures the JWKS endpoint with the signing keys. Without a URL, tokens are unsigned.
 	Keys sasl.KeysConfig
-	// Validator is the key that names a custom Java class whose checks are missing, or "". Only a node with data starts with one.
-	Validator string
 }
 
 // mechanisms are the supported SASL mechanisms.
@@ -144,9 +142,8 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 	if class := s.text(handlerKey); class != "" && !strings.HasSuffix(class, tokenHandler) && !slices.Contains(defaultHandlers, class) {
 		p.problem(s.value(handlerKey).setting, "names a Java class, and kserver cannot load one", "delete the key to authenticate users without that class")
 	}
-	validator := ""
 	if name == sasl.OAuthBearer {
-		validator = p.customValidator(s)
+		p.checkValidator(s)
 	}
 	if p.withoutSecrets {
 		return m
@@ -165,7 +162,6 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 		}
 	case name == sasl.OAuthBearer:
 		m.OAuth = p.buildOAuth(s, jaas)
-		m.OAuth.Validator = validator
 	case name == sasl.GSSAPI:
 		m.Kerberos = p.buildKerberos(s, jaas.JAAS)
 	case !jaas.DelegationToken():
@@ -174,18 +170,15 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 	return m
 }
 
-// customValidator refuses a class that may check more than Kafka's own validators do, and returns its key.
-func (p *parser) customValidator(s scope) string {
+// checkValidator refuses a class that may check more than Kafka's own validators do.
+func (p *parser) checkValidator(s scope) {
 	const key = "sasl.oauthbearer.jwt.validator.class"
 	switch strings.TrimPrefix(s.text(key), "org.apache.kafka.common.security.oauthbearer.") {
 	case "", "DefaultJwtValidator", "BrokerJwtValidator", "ClientJwtValidator":
-		return ""
-	}
-	if !p.lenient {
+	default:
 		p.problem(s.value(key).setting, "names a Java class that kserver cannot load, so tokens that it refuses would get in",
 			"replace its checks with sasl.oauthbearer.expected.* and ACLs, and delete the key")
 	}
-	return s.value(key).setting.Key
 }
 
 // buildKerberos reads the keytab, the principal and the rules that map principals to users.

@@ -28,60 +28,7 @@ func parseText(t *testing.T, text string) (*Broker, error) {
 	return ParseBroker(settings...)
 }
 
-// The cases are the differences between this parser and those of the releases, on generated values for every key.
-// Each has the value that the key of its first line must get, or "" for the default.
-func TestSettingsOfEarlierReleases(t *testing.T) {
-	for text, want := range map[string]string{
-		// Accepted up to 0.2.0.
-		"broker.rack=a # first":                        "a # first",
-		`broker.rack="a"`:                              `"a"`,
-		"broker.rack=$RACK":                            "$RACK",
-		`super.users="User:admin"`:                     `"User:admin"`,
-		"ssl.keystore.location=~/unused.p12":           "~/unused.p12",
-		"log.dir=old # x\nlog.dirs=kserver-data":       "old # x",
-		"broker.rack=a # x\nlog.dirs=new,kserver-data": "a # x",
-		// Accepted by 0.1.0.
-		"allow.everyone.if.no.acl.found=yes":                                          "",
-		"broker.heartbeat.interval.ms=0":                                              "",
-		"connections.max.idle.ms=0":                                                   "",
-		"group.consumer.assignors=com.example.Assignor":                               "",
-		"group.consumer.assignors=uniform # x":                                        "",
-		"log.flush.interval.ms=-1":                                                    "",
-		"log.flush.scheduler.interval.ms=-1":                                          "",
-		"offsets.topic.num.partitions=1048576":                                        "",
-		"replica.fetch.wait.max.ms=1048576":                                           "",
-		"replica.lag.time.max.ms=100":                                                 "",
-		"replica.socket.timeout.ms=0":                                                 "",
-		"share.coordinator.state.topic.num.partitions=10000":                          "",
-		"share.coordinator.state.topic.segment.bytes=100":                             "",
-		"transaction.state.log.num.partitions=10000":                                  "",
-		"transaction.state.log.segment.bytes=100":                                     "",
-		"replica.lag.time.max.ms=100\nreplica.fetch.wait.max.ms=200\nbroker.rack='a'": "",
-	} {
-		t.Chdir(t.TempDir())
-		if _, err := parseText(t, text); err == nil {
-			t.Errorf("a new node accepts %q", text)
-		}
-		writeData(t, "kserver-data")
-		b, err := parseText(t, text)
-		if err != nil {
-			t.Errorf("a node with data refuses %q: %v", text, err)
-			continue
-		}
-		key, _, _ := strings.Cut(text, "=")
-		if s := b.values[key].setting; want == "" && s.Layer != FromDefault || want != "" && s.Value != want {
-			t.Errorf("%q: the node uses %+v", text, s)
-		}
-		warns := func(notice string) bool {
-			return strings.HasPrefix(notice, "server.properties:1: "+key+"=") && strings.Contains(notice, "The node has data")
-		}
-		if !slices.ContainsFunc(b.Notices, warns) {
-			t.Errorf("%q: notices %q", text, b.Notices)
-		}
-	}
-}
-
-// Data excuses only what a release has accepted. The error still names the likely cause.
+// Data excuses no mistake.
 func TestMistakesOnNodeWithData(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeData(t, "kserver-data")
@@ -95,6 +42,8 @@ func TestMistakesOnNodeWithData(t *testing.T) {
 		"broker.rack=a # x\nlog.retention.ms=0":              "log.retention.ms=0",
 		"super.users=User:admin #;User:ops":                  causeComment,
 		"log.flush.interval.ms=1s":                           "log.flush.interval.ms=1s",
+		"broker.rack=a # x":                                  causeComment,
+		"connections.max.idle.ms=0":                          "connections.max.idle.ms=0",
 		"broker.rak=a":                                       "unknown configuration key",
 		`authorizer.class.name="` + standardAuthorizer + `"`: causeQuotes,
 	} {

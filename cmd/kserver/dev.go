@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,10 +75,9 @@ func newDevCommand(environ []string) *cobra.Command {
 		if err := flagsFromEnvironment(cmd.Flags(), environ); err != nil {
 			return usageError{err}
 		}
-		var invalid error
 		logger := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
-		if _, err := readStartTopics(*topics, environ, logger, func(err error) { invalid = err }); cmp.Or(err, invalid) != nil {
-			return usageError{cmp.Or(err, invalid)}
+		if _, err := readStartTopics(*topics, environ, logger); err != nil {
+			return usageError{err}
 		}
 		var ports portReservations
 		defer ports.release()

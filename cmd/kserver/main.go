@@ -225,7 +225,7 @@ func (o *options) run(config *configFlags, style logStyle, environ []string, std
 	if style.json {
 		announce = logFacts(logger)
 	}
-	topics, err := readStartTopics(o.topicsFile, environ, logger, func(err error) { logger.Error(cannotCreate, "err", err) })
+	topics, err := readStartTopics(o.topicsFile, environ, logger)
 	if err != nil {
 		return usageError{err}
 	}

@@ -40,8 +40,8 @@ type startTopics struct {
 	maxReplicas    int16
 }
 
-// readStartTopics passes the errors in the variable to invalid, because earlier releases started with any value.
-func readStartTopics(file string, environ []string, logger *slog.Logger, invalid func(error)) (t startTopics, err error) {
+// readStartTopics reads the topics of the file and of the environment.
+func readStartTopics(file string, environ []string, logger *slog.Logger) (t startTopics, err error) {
 	var list, separator string
 	for _, variable := range environ {
 		switch name, value, _ := strings.Cut(variable, "="); name {
@@ -52,9 +52,11 @@ func readStartTopics(file string, environ []string, logger *slog.Logger, invalid
 		}
 	}
 	for entry := range strings.SplitSeq(list, cmp.Or(separator, ",")) {
-		if topic, err := parseCreateTopic(strings.TrimSpace(entry)); err != nil {
-			invalid(fmt.Errorf("%s: %w", envCreateTopics, err))
-		} else if topic.Name != "" {
+		topic, err := parseCreateTopic(strings.TrimSpace(entry))
+		if err != nil {
+			return t, fmt.Errorf("%s: %w", envCreateTopics, err)
+		}
+		if topic.Name != "" {
 			t.variable = append(t.variable, topic)
 		}
 	}

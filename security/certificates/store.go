@@ -23,7 +23,7 @@ type Options struct {
 	Name string
 	// Uses selects the checks that a certificate must pass, at startup and on reload.
 	Uses Uses
-	// HasData means that the node has run before, perhaps with a release that did not check Uses. Open then only warns.
+	// HasData means that the node has run before, so a dynamic setting may replace the certificate. Open then only warns about Uses.
 	HasData bool
 	// Revoked is called when CheckRevoked may refuse a client that it has accepted. It may call only CheckRevoked and Revocations. Optional.
 	Revoked func()

@@ -74,8 +74,6 @@ type mechanism struct {
 	isConfigured func(user string) bool // for SCRAM; see credentials.isConfigured
 	// state is like sasl.Keys.State. It is nil for a mechanism that needs nothing from outside.
 	state func() (usable bool, err error)
-	// validator is as in configs.OAuth.
-	validator string
 }
 
 // New sets up the mechanisms of all listeners. It fails if a keytab, a certificate or a related
@@ -143,7 +141,7 @@ func (l *Logins) setUpOAuth(m *mechanism, o *configs.OAuth, logger *slog.Logger)
 		l.keys = append(l.keys, keys)
 		verifier, m.state = sasl.NewVerifier(tokens, keys), keys.State
 	}
-	m.validator, m.begin = o.Validator, func() sasl.Exchange { return sasl.NewOAuth(verifier) }
+	m.begin = func() sasl.Exchange { return sasl.NewOAuth(verifier) }
 	return nil
 }
 
@@ -185,10 +183,6 @@ func (l *Logins) AwaitKeys(ctx context.Context) {
 func (l *Logins) Report() (r operations.Logins) {
 	for _, name := range slices.Sorted(maps.Keys(l.listeners)) {
 		for _, m := range l.listeners[name].mechanisms {
-			if m.validator != "" {
-				r.Problems = append(r.Problems, fmt.Sprintf("listener %s accepts tokens without the checks of the Java class in %s: "+
-					"replace them, and delete the key", name, m.validator))
-			}
 			if m.state == nil {
 				continue
 			}
