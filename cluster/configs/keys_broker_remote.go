@@ -25,8 +25,7 @@ var remoteKeys = []*Def{
 			"remote.log.upload.max.delay.ms is shorter. Each one uploads the new records of all tiered and compacted partitions."),
 	live(clusterWide(own(Long, BackupRetention, null, atLeast(0),
 		"Time for which the deleted records of tiered topics, and older recovery points, stay in the store, in milliseconds. 0 keeps only "+
-			"the newest point. The default is one day, or remote.log.delete.grace.ms if that is shorter. In a store that release 0.6 or "+
-			"earlier has begun, it is 0 until this key has been set."))),
+			"the newest point. The default is one day, or remote.log.delete.grace.ms if that is shorter."))),
 	own(String, "remote.log.cache.dir", "", notNull{},
 		"Directory for records downloaded from the object store. Each broker needs its own. Empty means remote-log-index-cache in the first log directory."),
 	own(Long, "remote.log.cache.max.bytes", "4294967296", atLeast(4<<20),

@@ -43,7 +43,7 @@
 // point in the bucket. The point is published when it has all marks, even if leaders change meanwhile (point_inherit.go). It
 // is given up if a pin yields to producers (engine.Pinned).
 // Leaders delete no segment and no snapshot that a point needs: the pending one, the published one, one of their history, or that
-// of an unfinished backup.Copy. Brokers of release 0.6 give the history up before they delete anything (backup/history.go).
+// of an unfinished backup.Copy.
 // While no points are taken, they upload by their own deadlines, so that one offline partition does not stop the backup of the others.
 //
 // # Why no record is lost

@@ -52,7 +52,7 @@ func (l *leader) merge() (time.Duration, error) {
 
 func (l *leader) mayMerge() bool {
 	switch state := l.replica.Leadership(); {
-	case !l.m.points.keepsHistory.Load() || l.settings.Load().CopyDisabled || l.now().Before(l.merges.retry):
+	case l.settings.Load().CopyDisabled || l.now().Before(l.merges.retry):
 		return false
 	case l.unsettled() != nil || l.uploads.unnamed != nil || l.m.quota.Pause(l.now()) > 0: // uploads come first
 		return false

@@ -13,10 +13,17 @@ import (
 // newMergeWorld has a leader that is its partition's only replica, and no recovery points.
 func newMergeWorld(t *testing.T) (*backupWorld, *broker) {
 	c := newBackupWorld(t)
-	c.retention, c.config.LocalRetentionBytes = new(time.Duration(0)), 0
+	c.config.LocalRetentionBytes = 0
 	b := c.broker(1)
 	c.host(b, "t", topicID, 0)
 	return c, b
+}
+
+// holdMerges occupies all the workers that may merge.
+func (b *broker) holdMerges() (release func()) {
+	workers := int32(b.cfg.Workers)
+	b.merging.Add(workers)
+	return func() { b.merging.Add(-workers) }
 }
 
 func TestMergeKeepsRecordsAndAborts(t *testing.T) {
@@ -77,13 +84,13 @@ func TestDamagedPieceStopsNoOtherMerge(t *testing.T) {
 // Without the manifest, the last segment of the latest leader counts as the end of the partition.
 func TestMergeByALaterLeaderHidesNoRecords(t *testing.T) {
 	c, b := newMergeWorld(t)
-	c.retention = nil
+	release := b.holdMerges()
 	b.segments(minPieces)
 	c.config.SegmentMs = time.Minute.Milliseconds()
 	c.run(time.Minute)
 	b.segments(1)
 	c.run(2 * interval)
-	c.retention = new(time.Duration(0))
+	release()
 	c.host(b, "t", topicID, 1)
 	c.run(3 * interval)
 	expect(c.world, "segments", c.manifest().Segments(), 2)

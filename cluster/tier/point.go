@@ -24,14 +24,10 @@ type points struct {
 	*job
 
 	// Only steps use these.
-	attempt    *attempt      // that runs, or whose result the bucket lacks
-	proposed   time.Time     // the Taken of the last point that this broker has proposed
-	warned     time.Time     // when it last logged that a point is overdue
-	generation int64         // the last one in which it has set keepsHistory
-	retained   time.Duration // the retention at the last step
-	begun      bool          // the stored points are known not to be outdated
-
-	keepsHistory atomic.Bool // the result of bucket.KeepsHistory; valid once known is set
+	attempt  *attempt      // that runs, or whose result the bucket lacks
+	proposed time.Time     // the Taken of the last point that this broker has proposed
+	warned   time.Time     // when it last logged that a point is overdue
+	retained time.Duration // the retention at the last step
 
 	// lowered is the version of the metadata from which this broker knows that no change has lowered what a snapshot keeps.
 	lowered atomic.Int64
@@ -79,9 +75,6 @@ func (p *points) step() (time.Duration, error) {
 }
 
 func (p *points) update(generation int64) error {
-	if err := p.checkHistory(generation); err != nil {
-		return err
-	}
 	began, known := p.now(), p.known // only steps set it
 	stored, err := backup.ReloadPoints(p.ctx, p.m.cfg.Store, known)
 	if err != nil && !manifest.Lost(err) {
@@ -90,12 +83,6 @@ func (p *points) update(generation int64) error {
 	p.warnOfLosses(known, stored)
 	p.warnOfLessRetention()
 	history, changed := slices.Clone(stored.History), false
-	if !p.begun { // the last process may have been of an earlier release
-		if changed, err = stored.DropOutdated(p.ctx, p.m.cfg.Store, p.m.cfg.Image()); err != nil {
-			return err
-		}
-		p.begun = !changed
-	}
 	if stored.Pending != nil && stored.Pending.Generation < generation { // the metadata may have gone back
 		stored.Pending, stored.Waiting, changed = nil, nil, true
 	}

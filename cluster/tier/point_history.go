@@ -6,36 +6,14 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
-	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/manifest"
 	"kserver/internal/planted"
 	"kserver/internal/retention"
 	"kserver/protocol/operations"
 )
 
-// checkHistory finds out whether the bucket keeps history. It does from the time that the retention is first set.
-func (p *points) checkHistory(generation int64) error {
-	if p.generation != generation { // after a claim, it may be another store
-		keeps, err := bucket.KeepsHistory(p.ctx, p.m.cfg.Store)
-		if err != nil {
-			return err
-		}
-		p.keepsHistory.Store(keeps)
-		p.generation = generation
-	}
-	if set := p.m.cfg.Retention(-1) >= 0; !set || p.keepsHistory.Load() {
-		return nil
-	}
-	err := bucket.KeepHistory(p.ctx, p.m.cfg.Store)
-	p.keepsHistory.Store(err == nil)
-	return err
-}
-
 // retention returns for how long points and deleted records are kept. By default that does not prolong the grace period of deleted topics.
 func (p *points) retention() time.Duration {
-	if !p.keepsHistory.Load() {
-		return p.m.cfg.Retention(0)
-	}
 	return p.m.cfg.Retention(min(operations.DefaultBackupRetention, p.m.cfg.Grace()))
 }
 
@@ -87,7 +65,7 @@ func (p *points) warnOfLosses(known, stored *backup.Points) {
 		return
 	}
 	if newest := known.History[len(known.History)-1]; p.now().Sub(newest.Taken) < p.retention()/2 && p.m.warnings.Allow(OpSnapshot, p.now()) {
-		p.m.cfg.Logger.Warn("the older recovery points were given up: a broker runs an earlier release, or the bucket was claimed or restored",
+		p.m.cfg.Logger.Warn("the older recovery points were given up: the bucket was claimed or restored",
 			"points", len(known.History))
 	}
 }

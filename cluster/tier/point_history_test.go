@@ -3,16 +3,13 @@ package tier
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
-	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
-	"kserver/engine/objstore"
 )
 
 const day = 24 * time.Hour
@@ -135,22 +132,16 @@ func TestRetentionOfZeroErasesTheHistory(t *testing.T) {
 	expect(c.world, "what is left", c.leftovers()+len(c.snapshot(offsetsID).Earlier)+len(c.store.Keys("backup/history/")), 0)
 }
 
-func TestOnlyANewBucketKeepsHistoryByDefault(t *testing.T) {
-	for _, isNew := range []bool{false, true} {
-		c := &historyWorld{pointWorld: newPointWorld(t, time.Hour)}
-		if !isNew {
-			_, err := c.store.Put(c.Context(), "backup/metadata/head", strings.NewReader(""), 0, objstore.Condition{})
-			c.must(err)
-		}
-		_, err := bucket.WriteOwner(c.Context(), c.store, bucket.Owner{Cluster: "c", Generation: 1}, "")
-		c.must(err)
-		c.run(snapshotInterval / 2)
-		c.work(4 * grace)
-		kept := c.expectAllPoints()
-		expect(c.world, "there is a history", len(kept) > 1, isNew)
-		expect(c.world, "it is no longer than the grace period", c.clock.Now().Sub(kept[0].Taken) <= grace+interval, true)
-		expect(c.world, "segments are merged", c.manifest().Segments() < len(c.ledger)-1, isNew)
-	}
+// The store of this test lacks the marker that a first owner writes, like one that an early release has begun.
+func TestEveryBucketKeepsHistoryByDefault(t *testing.T) {
+	c := &historyWorld{pointWorld: newPointWorld(t, time.Hour)}
+	c.retention = nil
+	c.run(snapshotInterval / 2)
+	c.work(4 * grace)
+	kept := c.expectAllPoints()
+	expect(c.world, "there is a history", len(kept) > 1, true)
+	expect(c.world, "it is no longer than the grace period", c.clock.Now().Sub(kept[0].Taken) <= grace+interval, true)
+	expect(c.world, "segments are merged", c.manifest().Segments() < len(c.ledger)-1, true)
 }
 
 func TestHistoryOutlastsTheLossOfThePoints(t *testing.T) {
@@ -207,10 +198,11 @@ func TestBucketLevelsOffInAMonth(t *testing.T) {
 
 func TestPiecesOfAnOldBucketAreMerged(t *testing.T) {
 	c := &historyWorld{pointWorld: newPointWorld(t, time.Hour)}
+	release := c.other.holdMerges()
 	c.run(snapshotInterval / 2)
 	c.work((2*manifest.PageSegments + 50) * snapshotInterval)
-	expect(c.world, "pages before the key is set", len(c.manifest().Pages), 2)
-	c.retention = new(time.Duration(0))
+	expect(c.world, "pages before the merges", len(c.manifest().Pages), 2)
+	release()
 	c.run(pointTime)
 	expect(c.world, "a segment for each page, and a few more", c.manifest().Segments() <= 2+minPieces, true)
 	c.expectRemote(c.records)

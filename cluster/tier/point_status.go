@@ -16,8 +16,7 @@ func (p *points) status() (s *operations.RecoveryPoint, overdue time.Duration) {
 	if known == nil {
 		return nil, 0
 	}
-	s = &operations.RecoveryPoint{NoHistory: !p.keepsHistory.Load()}
-	s.RetentionMs = p.retention().Milliseconds()
+	s = &operations.RecoveryPoint{RetentionMs: p.retention().Milliseconds()}
 	s.KeepsDeleted = s.RetentionMs > 0
 	age, interval := p.now().Sub(p.m.started), p.m.pointInterval()
 	if known.Safe != nil {

@@ -60,7 +60,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{T: t, clock: clock.NewManual(time.UnixMilli(1_800_000_000_000)), config: engine.DefaultLogConfig()}
-	w.image = metadata.NewImage("c")
+	w.image, w.retention = metadata.NewImage("c"), new(time.Duration(0))
 	w.store, w.settings = objstoretest.New(w.clock.Now), Settings{Enabled: true}
 	w.config.Tiered, w.config.RetentionMs, w.config.LocalRetentionMs, w.config.LocalRetentionBytes = true, -1, -1, 0
 	w.config.SegmentIndexBytes, w.config.FileDeleteDelayMs = 1024, 0

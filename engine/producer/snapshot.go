@@ -93,7 +93,7 @@ func setChecksum(snapshot []byte) []byte {
 }
 
 // SplitSnapshot divides an intact snapshot into one that has only Kafka's fields, and the older batches.
-// Release 0.3.0 and earlier reject a snapshot that has more than Kafka's fields.
+// The index of a remote segment stores the two apart.
 func SplitSnapshot(snapshot []byte) (plain, older []byte) {
 	if len(snapshot) < snapshotHeadBytes {
 		return snapshot, nil

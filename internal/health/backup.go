@@ -24,10 +24,6 @@ func (e *evaluation) judgeBackup() {
 	if p := b.RecoveryPoint; p != nil && p.HeldBackBy != nil {
 		h.Warnings = append(h.Warnings, "the next recovery point is overdue, so a restore of the cluster would lose more than usual")
 	}
-	if p := b.RecoveryPoint; p != nil && p.NoHistory {
-		h.Warnings = append(h.Warnings, "the bucket keeps no deleted records and no older recovery points, because an early release has "+
-			"begun it: set remote.log.backup.retention.ms to 86400000 to keep them for a day")
-	}
 	if b.Refused > 0 {
 		h.Problems = append(h.Problems, fmt.Sprintf("the bucket has records that %s lost, and gets no new ones: the leaders' logs name them. "+
 			"Restore the bucket, or give up those records with kserver restore claim", count(b.Refused, "partition has", "partitions have")))

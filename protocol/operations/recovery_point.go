@@ -57,8 +57,6 @@ type RecoveryPoint struct {
 	// KeepsDeleted means that all brokers also keep these for that long: the deleted records of tiered topics, and the last point
 	// before a change of settings with which another topic keeps fewer records.
 	KeepsDeleted bool `json:"keeps_deleted,omitempty"`
-	// NoHistory means that the retention is 0 only because an early release has begun the bucket.
-	NoHistory bool `json:"no_history,omitempty"`
 	// HeldBackBy is nil unless the next point is overdue.
 	HeldBackBy *Obstacle `json:"held_back_by,omitempty"`
 }

@@ -238,9 +238,6 @@ func TestReserveLostIDs(t *testing.T) {
 	}
 	apply(maxIDRecord(".low", 7), maxIDRecord(".high", high))
 	apply(c.OnlyIDs().ReserveLostIDs(5)...)
-	if id := c.MaxID("t"); id != lostIDs+7 {
-		t.Errorf("a registry that knows only the records of each context has used the ids up to %d, want %d", id, lostIDs+7)
-	}
 	for context, want := range map[string]int32{".low": lostIDs + 8, ".unknown": lostIDs + 8, ".high": high + lostIDs + 1} {
 		if id, err := c.Above(5).nextID(context); id != want {
 			t.Errorf("the next id in %s is %d, want %d: %v", context, id, want, err)

@@ -93,9 +93,6 @@ func pastLostIDs(id int32) int32 { return int32(min(int64(id)+lostIDs, math.MaxI
 func (c *Catalog) ReserveLostIDs(reserved int32) []Record {
 	upTo, higher := c.LostIDs(reserved)
 	records := []Record{key{Type: keyNoop, Subject: reservedIDName}.record(subjectValue{MaxID: upTo})}
-	if _, own := higher[defaultContext]; !own { // for release 0.3.0, which skips the first record
-		records = append(records, maxIDRecord(defaultContext, upTo))
-	}
 	for _, context := range slices.Sorted(maps.Keys(higher)) {
 		records = append(records, maxIDRecord(context, max(higher[context], pastLostIDs(higher[context]))))
 	}

@@ -30,7 +30,7 @@ type Deleted struct {
 	// KeepUntil delays the removal beyond the grace period.
 	KeepUntil time.Time `json:"keepUntil,omitzero"`
 	// Unconfirmed is set if the metadata merely lacks the topic: it may be older than the topic. Such a topic stays until an
-	// operator confirms its deletion. Earlier releases keep it too, because KeepUntil is then far away.
+	// operator confirms its deletion. KeepUntil is then far away.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Removing is set before the first object is removed. The topic can then no longer be restored.
 	Removing bool `json:"removing,omitempty"`

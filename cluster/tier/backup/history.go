@@ -23,8 +23,7 @@ func historyKey(taken time.Time) string {
 }
 
 // historyName marks the entry of the stored Points.Copies that lists the history: its Point.Commits are the times in Unix
-// nanoseconds. Release 0.6 does not keep what the history needs. Its brokers take the entry for an expired copy, and so remove it
-// before they delete anything. Its commands, which delete nothing, preserve it. No topic can have this name.
+// nanoseconds. No topic can have this name.
 const historyName = "(older recovery points)"
 
 // takeHistory removes that entry from the copies, and returns its times.

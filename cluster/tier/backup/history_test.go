@@ -29,28 +29,6 @@ func pointsOf(t *testing.T, n int) (*objstoretest.Store, *Points) {
 	return store, points
 }
 
-// Release 0.6 knows no History, and removes the expired copies before it deletes any object.
-func TestEarlierBrokerEndsTheHistory(t *testing.T) {
-	store, _ := pointsOf(t, 3)
-	for _, isBroker := range []bool{false, true} {
-		var old Points
-		version, err := get(t.Context(), store, pointsKey, &old)
-		if isBroker && !old.DropExpiredCopies(time.Unix(0, 0)) {
-			t.Fatal("the broker has no reason to write the points")
-		}
-		if err == nil {
-			_, err = put(t.Context(), store, pointsKey, &old, version)
-		}
-		if err == nil {
-			err = SweepHistory(t.Context(), store)
-		}
-		points, _ := LoadPoints(t.Context(), store)
-		if ended := len(points.History)+len(store.Keys(historyPrefix)) == 0; err != nil || ended != isBroker || points.Safe == nil {
-			t.Errorf("a broker: %t, history: %v, %v", isBroker, points.History, err)
-		}
-	}
-}
-
 // Any broker may publish a point, and the others must learn whether its predecessor is spare.
 func TestOtherBrokersSeeThatAPointIsSpare(t *testing.T) {
 	store, known := pointsOf(t, 1)
@@ -92,12 +70,12 @@ func TestHeadDoesNotRepeatSharedParts(t *testing.T) {
 			}
 		}
 		b, _ := json.Marshal(a)
-		read, old := &Archive{prefix: "p/"}, plainArchive{}
+		read := &Archive{prefix: "p/"}
 		if err := json.Unmarshal(b, read); err != nil || !reflect.DeepEqual(read, a) {
 			t.Fatalf("%d parts: the head has changed: %v", parts, err)
 		}
-		if json.Unmarshal(b, &old) != nil || len(b) > 1<<20 || (len(old.Earlier) == len(a.Earlier)) != (parts == 10) {
-			t.Errorf("%d parts: %d bytes, of which earlier releases read %d versions", parts, len(b), len(old.Earlier))
+		if len(b) > 1<<20 {
+			t.Errorf("%d parts: %d bytes", parts, len(b))
 		}
 	}
 }

@@ -87,7 +87,6 @@ type Points struct {
 	// Failure says why the last attempt since Safe has failed, or is nil.
 	Failure *operations.Obstacle `json:"failure,omitempty"`
 	// Copies are in this object so that a leader which sees a point replaced also sees the copies that still need it.
-	// Earlier releases drop the field; such a copy fails if its records are deleted.
 	Copies []*Copy `json:"copies,omitempty"`
 
 	version string
@@ -130,21 +129,6 @@ func (p *Points) Has(topic metadata.UUID) bool {
 		all = append(all, c.Point)
 	}
 	return slices.ContainsFunc(all, func(point *Point) bool { return point != nil && point.Topics[topic] != nil })
-}
-
-// DropOutdated empties the points if an earlier release has taken a checkpoint since: it has not kept what they need.
-func (p *Points) DropOutdated(ctx context.Context, store objstore.Store, image *metadata.MetadataImage) (dropped bool, _ error) {
-	if p.Safe == nil {
-		return false, nil
-	}
-	c, err := LoadCheckpoint(ctx, store, image)
-	if err != nil && !manifest.Lost(err) {
-		return false, err
-	}
-	if dropped = c != nil && c.Taken.After(p.Safe.Taken); dropped {
-		*p = Points{version: p.version}
-	}
-	return dropped, nil
 }
 
 // Write replaces the points, unless they have changed since they were read.

@@ -6,13 +6,6 @@ import (
 	"slices"
 )
 
-// maxPlainParts is the number of parts in Archive.Earlier from which a head no longer repeats those that its versions share.
-// Earlier releases cannot read that form, so it is kept for the heads that would otherwise approach maxObjectBytes.
-const maxPlainParts = 8192
-
-// plainVersions is the number of the latest versions that earlier releases can always read: those of the safe and the pending point.
-const plainVersions = 2
-
 // plainArchive is an Archive without its methods.
 type plainArchive Archive
 
@@ -30,11 +23,8 @@ type sharedVersion struct {
 
 // MarshalJSON implements json.Marshaler.
 func (a *Archive) MarshalJSON() ([]byte, error) {
-	stored, parts := storedArchive{plainArchive: plainArchive(*a)}, 0
-	for _, v := range a.Earlier {
-		parts += len(v.Parts)
-	}
-	for ; parts >= maxPlainParts && len(stored.Earlier) > plainVersions; stored.Earlier = stored.Earlier[1:] {
+	stored := storedArchive{plainArchive: plainArchive(*a)}
+	for ; len(stored.Earlier) > 1; stored.Earlier = stored.Earlier[1:] {
 		v, next := sharedVersion{Version: stored.Earlier[0]}, stored.Earlier[1].Parts
 		for v.Shared < min(len(v.Parts), len(next)) && v.Parts[v.Shared] == next[v.Shared] {
 			v.Shared++

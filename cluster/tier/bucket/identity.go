@@ -11,8 +11,8 @@ import (
 	"kserver/engine/objstore"
 )
 
-// idKey names the object that holds the id of the store. It is not part of the owner, because earlier releases
-// would drop it there, and because it stays when a restore changes the owner.
+// idKey names the object that holds the id of the store. It is not part of the owner, because it stays
+// when a restore changes the owner.
 const idKey = "id"
 
 // ReadID returns the id of a store, or "" if it has none.

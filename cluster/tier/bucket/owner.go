@@ -35,9 +35,9 @@ type Owner struct {
 	Generation int64 `json:"generation"`
 	// Heartbeat is the time of the last write, by the writer's clock. It makes each version differ from the last.
 	Heartbeat time.Time `json:"heartbeat"`
-	// Position is the newest metadata that a writer has had. Earlier releases remove it.
+	// Position is the newest metadata that a writer has had.
 	Position metadata.Position `json:"position,omitzero"`
-	// Places has a hash of the Config.Place of up to maxPlaces brokers, by their id. A claim and earlier releases remove it.
+	// Places has a hash of the Config.Place of up to maxPlaces brokers, by their id. A claim removes it.
 	Places map[int32]uint32 `json:"places,omitempty"`
 }
 
@@ -62,7 +62,7 @@ func WriteOwner(ctx context.Context, s objstore.Store, o Owner, version string) 
 		return "", err
 	}
 	if version == "" {
-		if err := keepHistoryIfNew(ctx, s); err != nil {
+		if err := keepHistory(ctx, s); err != nil {
 			return "", err
 		}
 	}

@@ -20,7 +20,7 @@ type Deletion struct {
 }
 
 const (
-	// tagDeleted is the tagged field with Manifest.Deleted. Release 0.7 drops it, and then deletes what no recovery point needs.
+	// tagDeleted is the tagged field with Manifest.Deleted.
 	tagDeleted    = 0
 	deletionBytes = 28
 	// maxDeletions bounds the manifest of a partition that keeps deleting records before they are uploaded. The oldest give way.

@@ -30,8 +30,7 @@ type Index struct {
 	Producers []byte
 }
 
-// tagOlderBatches is the tagged field with the part of Index.Producers that Kafka's format lacks. Brokers of
-// earlier releases share the bucket during an upgrade: they skip the field, but would reject the whole snapshot.
+// tagOlderBatches is the tagged field with the part of Index.Producers that Kafka's format lacks.
 const tagOlderBatches = 0
 
 // Chunk is a run of whole batches: the unit of download, and an entry of the offset and time index. It

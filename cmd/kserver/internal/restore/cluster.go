@@ -180,7 +180,7 @@ func (r *Restorer) planFor(ctx context.Context, without []string, newest bool) (
 	}
 	report := describe(m)
 	if !r.At.IsZero() {
-		points, err := r.loadAllPoints(ctx, m)
+		points, err := r.loadAllPoints(ctx)
 		kept := len(slices.Collect(points.Kept()))
 		if err != nil && !manifest.Lost(err) {
 			return nil, err

@@ -127,7 +127,7 @@ func (r *Restorer) chooseSource(ctx context.Context, m *backup.Metadata, nameOrI
 	if r.At.IsZero() {
 		return r.chooseDeleted(ctx, m, nameOrID, existing, report)
 	}
-	points, err := r.loadAllPoints(ctx, m)
+	points, err := r.loadAllPoints(ctx)
 	if err != nil {
 		return nil, err
 	}

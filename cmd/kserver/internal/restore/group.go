@@ -20,7 +20,7 @@ func (r *Restorer) PrintOffsets(ctx context.Context, out io.Writer, group string
 		return err
 	}
 	stored := &storedOffsets{}
-	if err := stored.loadPoint(ctx, r, m); err != nil || stored.damage != nil {
+	if err := stored.loadPoint(ctx, r); err != nil || stored.damage != nil {
 		return cmp.Or(err, stored.damage)
 	}
 	point := stored.points.Safe

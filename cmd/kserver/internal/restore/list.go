@@ -33,7 +33,7 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	report := r.describeBucket(ctx, m)
-	points, err := r.loadPoints(ctx, m)
+	points, err := r.loadPoints(ctx)
 	if err != nil && !r.At.IsZero() {
 		return nil, err
 	} else if err := cmp.Or(err, points.Damage); err != nil {

@@ -23,23 +23,20 @@ const atRisk = "topics end at different times. Applications that keep a position
 // overdueMargin is added to three intervals to tell a recovery point that was held back from a current one.
 const overdueMargin = 10 * time.Minute
 
-// loadPoints returns empty points for a bucket that has none, and together with the error for one that has damaged ones. They are
-// empty too if an earlier release has run since. With r.At, they end at that time.
-func (r *Restorer) loadPoints(ctx context.Context, m *backup.Metadata) (*backup.Points, error) {
-	points, err := r.loadAllPoints(ctx, m)
+// loadPoints returns empty points for a bucket that has none, and together with the error for one that has damaged ones. With
+// r.At, they end at that time.
+func (r *Restorer) loadPoints(ctx context.Context) (*backup.Points, error) {
+	points, err := r.loadAllPoints(ctx)
 	if err != nil && (r.At.IsZero() || !manifest.Lost(err)) {
 		return points, err
 	}
 	return points, r.returnToAt(points)
 }
 
-func (r *Restorer) loadAllPoints(ctx context.Context, m *backup.Metadata) (*backup.Points, error) {
+func (r *Restorer) loadAllPoints(ctx context.Context) (*backup.Points, error) {
 	points, err := backup.LoadPoints(ctx, r.Store)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return points, nil
-	}
-	if err == nil {
-		_, err = points.DropOutdated(ctx, r.Store, m.Image)
 	}
 	return points, err
 }

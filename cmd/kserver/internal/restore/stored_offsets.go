@@ -41,10 +41,6 @@ func (r *Restorer) loadOffsets(ctx context.Context, m *backup.Metadata, safe boo
 	for previous := ""; ; {
 		s := &storedOffsets{earlierRelease: true}
 		err := s.load(ctx, r, m, safe)
-		if err == nil && s.checkpoint != nil && s.earlierRelease && len(s.newest) > 0 { // the cluster was rolled back
-			s = &storedOffsets{earlierRelease: true}
-			err = s.load(ctx, r, m, false)
-		}
 		if err == nil && s.lacksTopics(m) { // the point was read later than the metadata
 			var newer *backup.Metadata
 			newer, err = r.loadMetadata(ctx)
@@ -62,7 +58,7 @@ func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadat
 	if s.points = new(backup.Points); !safe {
 		atPoint = new(storedOffsets) // whose damage does not count
 	}
-	if err := atPoint.loadPoint(ctx, r, m); err != nil {
+	if err := atPoint.loadPoint(ctx, r); err != nil {
 		return err
 	}
 	// Before its first point, a restored cluster may not have backed up the offsets with which it began. Later ones replace these.
@@ -88,8 +84,8 @@ func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadat
 }
 
 // loadPoint reads the recovery point, if there is one, and its offsets.
-func (s *storedOffsets) loadPoint(ctx context.Context, r *Restorer, m *backup.Metadata) (err error) {
-	if s.points, err = r.loadPoints(ctx, m); err != nil || s.points.Safe == nil {
+func (s *storedOffsets) loadPoint(ctx context.Context, r *Restorer) (err error) {
+	if s.points, err = r.loadPoints(ctx); err != nil || s.points.Safe == nil {
 		return s.tolerate(err)
 	}
 	point := s.points.Safe
