@@ -74,7 +74,7 @@ func PlanAdoption(o Options) (*Plan, error) {
 	if p.Refused() {
 		return p, nil
 	}
-	p.records = append(p.adoptedRecords(log.draft.Image(), found), metadata.AdoptedRecord(log.end))
+	p.records = p.adoptedRecords(log.draft.Image(), found)
 	p.Records = len(p.records)
 	p.step("write a metadata log of %d records with the topics, settings, quotas and producer ids above", p.Records)
 	p.step("rename %s to %s, without changing its contents", filepath.Join(metaDir, metadataDir), filepath.Join(metaDir, keptDir))

@@ -202,7 +202,6 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 		p.brokerEpoch = b.Epoch
 	}
 	p.records = nil
-	kept := 0
 	for _, r := range metadata.Difference(theirs.draft.Image(), left) {
 		switch r := r.(type) {
 		case *metadata.FeatureLevelRecord:
@@ -211,38 +210,12 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 			if r.Resource.Type == metadata.ResourceNotes {
 				continue
 			}
-		case *metadata.RemoveAccessControlEntryRecord, *metadata.RemoveUserScramCredentialRecord, *metadata.RemoveDelegationTokenRecord:
-			if !ours.draft.Image().AdoptedInFull() && mayNotBeAdopted(r, ours) {
-				kept++
-				continue
-			}
 		case *metadata.ProducerIDsRecord:
 			r.BrokerID, r.BrokerEpoch = p.NodeID, p.brokerEpoch
 		}
 		p.records = append(p.records, r)
 	}
-	if kept > 0 {
-		p.addFinding(Warning, p.metaDir, "Kafka keeps %d ACLs, SCRAM credentials or delegation tokens that kserver does not have: "+
-			"if you deleted them here, delete them in Kafka again", kept)
-	}
 	return nil
-}
-
-// mayNotBeAdopted reports whether the entry that r removes may never have been adopted, in a directory that
-// an earlier release adopted. Release 0.1.0 did not adopt ACLs, SCRAM credentials or delegation tokens, and
-// Kafka must not lose them. An entry counts as never adopted if kserver has no entry of that kind, and
-// kserver's log does not show the removal.
-func mayNotBeAdopted(r metadata.Record, ours *kraftLog) bool {
-	image := ours.draft.Image()
-	switch r := r.(type) {
-	case *metadata.RemoveAccessControlEntryRecord:
-		return !ours.removed[*r] && image.ACLs().Len() == 0
-	case *metadata.RemoveUserScramCredentialRecord:
-		return !ours.removed[*r] && len(image.ScramCredentials()) == 0
-	case *metadata.RemoveDelegationTokenRecord:
-		return !ours.removed[*r] && len(image.DelegationTokens()) == 0
-	}
-	return false
 }
 
 // imageOf returns the image that results from replaying records.

@@ -39,9 +39,6 @@ type kraftLog struct {
 	voters int
 	// snapshot is the file name of the snapshot that was loaded, or "".
 	snapshot string
-	// removed holds, by value, the records after the snapshot that remove an ACL, a SCRAM credential
-	// or a delegation token.
-	removed map[any]bool
 	// kserverFeature is true if the snapshot or a later record finalizes kserver.version, at any level.
 	kserverFeature bool
 }
@@ -75,7 +72,7 @@ func replayLog(fsys vfs.FS, dir string, draft *metadata.Draft) (*kraftLog, error
 		return nil, err
 	}
 	var segments []int64
-	l := &kraftLog{draft: draft, removed: make(map[any]bool)}
+	l := &kraftLog{draft: draft}
 	newest := metadata.SnapshotID{EndOffset: -1}
 	for _, e := range entries {
 		if base, ok := parseOffset(e.Name, segmentSuffix); ok && !e.Dir {
@@ -179,15 +176,8 @@ func (l *kraftLog) apply(b recordbatch.Batch) error {
 		return err
 	}
 	for _, r := range c.Records {
-		switch r := r.(type) {
-		case *metadata.FeatureLevelRecord:
-			l.kserverFeature = l.kserverFeature || r.Name == metadata.KServerFeature
-		case *metadata.RemoveAccessControlEntryRecord:
-			l.removed[*r] = true
-		case *metadata.RemoveUserScramCredentialRecord:
-			l.removed[*r] = true
-		case *metadata.RemoveDelegationTokenRecord:
-			l.removed[*r] = true
+		if level, ok := r.(*metadata.FeatureLevelRecord); ok && level.Name == metadata.KServerFeature {
+			l.kserverFeature = true
 		}
 	}
 	return l.draft.Apply(b)

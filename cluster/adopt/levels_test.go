@@ -88,8 +88,8 @@ func TestGivingAwayOwnDirectory(t *testing.T) {
 	if want := (metadata.SnapshotID{EndOffset: before.end, Epoch: before.epoch}).FileName(); after.snapshot != want || after.kserverFeature {
 		t.Errorf("snapshot %q, want %q; kserver.version is read: %v", after.snapshot, want, after.kserverFeature)
 	}
-	if changes := metadata.Difference(before.draft.Image(), after.draft.Image()); len(changes) != 3 {
-		t.Errorf("%d changes, want only the feature, and the notes of the adoption and the node", len(changes))
+	if changes := metadata.Difference(before.draft.Image(), after.draft.Image()); len(changes) != 2 {
+		t.Errorf("%d changes, want only the feature, and the note of the node", len(changes))
 	}
 	carry(t, Adopt, fsys)
 

@@ -1,14 +1,17 @@
 package adopt
 
 import (
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/journal"
@@ -274,8 +277,7 @@ func TestAdoptionRefusesDirectoriesInUse(t *testing.T) {
 	carry(t, Adopt, fsys)
 }
 
-// ACLs are adopted, and given back with later changes. ACLs that an earlier release did not adopt stay
-// in Kafka's metadata.
+// ACLs are adopted, and given back with later changes.
 func TestACLsGoAlong(t *testing.T) {
 	rule := func(id byte, name string) *metadata.AccessControlEntryRecord {
 		return &metadata.AccessControlEntryRecord{ID: metadata.UUID{id}, Rule: acl.Binding{
@@ -305,18 +307,19 @@ func TestACLsGoAlong(t *testing.T) {
 	if got := names(readLog(t, fsys, metadataDir).draft.Image()); len(got) > 0 {
 		t.Fatalf("given back after all were deleted: %q", got)
 	}
+}
 
-	// An earlier release adopted the directory without its ACLs, so only Kafka's log has them.
-	carry(t, Adopt, fsys)
-	withoutNote := metadata.AdoptedRecord(0).(*metadata.ConfigRecord)
-	withoutNote.Value = nil
-	appendKafka(t, fsys, withoutNote)
-	appendTo(t, fsys, keptDir, rule(4, "a"), rule(5, "b"))
-	if p := carry(t, GiveBack, fsys); !slices.ContainsFunc(p.Findings, func(f Finding) bool { return strings.Contains(f.Text, "Kafka keeps 2 ACLs") }) {
-		t.Errorf("no warning among %+v", p.Findings)
-	}
-	if got := names(readLog(t, fsys, metadataDir).draft.Image()); !slices.Equal(got, []string{"a", "b"}) {
-		t.Fatalf("given back without any: %q", got)
+func TestSealedSecretIsNotGivenBack(t *testing.T) {
+	const key = "listener.name.ssl.ssl.key.password"
+	sealed, err := configs.Seal("secret", &[32]byte{9}, rand.Reader)
+	must(t, err)
+	fsys := goldenFS(t)
+	node := carry(t, Adopt, fsys).NodeID
+	appendKafka(t, fsys, &metadata.ConfigRecord{Resource: metadata.BrokerResource(fmt.Sprint(node)), Name: key, Value: &sealed})
+	p, err := GiveBack(goldenOptions(fsys))
+	must(t, err)
+	if !p.Refused() || !strings.Contains(fmt.Sprint(p.Findings), key) {
+		t.Errorf("findings: %+v", p.Findings)
 	}
 }
 

@@ -14,7 +14,7 @@ func TestNotesAreStable(t *testing.T) {
 	topic := &Topic{ID: id.TopicID, Configs: map[string]string{"retention.ms": "9"}}
 	var got strings.Builder
 	for _, r := range slices.Concat([]Record{
-		FormedRecord(time.UnixMilli(3)), AdoptedRecord(4), ProducerIDsRestored(5)[1], ReservedSchemaIDRecord(6), RehearsalRecord(),
+		FormedRecord(time.UnixMilli(3)), ProducerIDsRestored(5)[1], ReservedSchemaIDRecord(6), RehearsalRecord(),
 		DefaultBackupRecord(topic.ID), RemoteOnlyRecord(topic.ID),
 		StoreIDRecord("s"), StoreGenerationRecord(7), m.UploadRecord(), Recovery{Number: 1, Lost: []int32{2}}.Record(),
 		NodeStateRecord(1, NodeInMaintenance), NodeStateRecord(2, NodeDraining), HeldBackRecord(3, true),
@@ -27,7 +27,6 @@ func TestNotesAreStable(t *testing.T) {
 	}
 	want := strings.ReplaceAll(`
 127 cluster formed=3;
-127 cluster adopted=4;
 127 cluster first.producer.id=5;
 127 cluster reserved.schema.id=6;
 127 cluster rehearsal=true;

@@ -13,8 +13,6 @@ var (
 	// noteFormed is the time at which the cluster was formed, in Unix milliseconds. The clusters of
 	// earlier releases and of Kafka have none.
 	noteFormed = note{"cluster", "formed"}
-	// noteAdopted is the end offset of Kafka's metadata log at kserver adopt. Earlier releases wrote none.
-	noteAdopted = note{"cluster", "adopted"}
 	// noteFirstProducerID is the producer id below which the ids belong to the cluster that was restored.
 	noteFirstProducerID = note{"cluster", "first.producer.id"}
 	// noteReservedSchemaID is the id up to which schema ids may belong to the cluster that was restored.
@@ -28,12 +26,6 @@ const NoteReservedSchemaID = "reserved.schema.id"
 
 // FormedRecord returns the record that notes when a new cluster was formed.
 func FormedRecord(now time.Time) Record { return noteFormed.setInt(now.UnixMilli()) }
-
-// AdoptedRecord returns the record that notes the end offset of the Kafka log whose metadata was adopted in full.
-func AdoptedRecord(end int64) Record { return noteAdopted.setInt(end) }
-
-// AdoptedInFull reports whether the image has the note of AdoptedRecord.
-func (m *MetadataImage) AdoptedInFull() bool { return noteAdopted.in(m) != "" }
 
 // Identity names this cluster as the owner of a bucket. Unlike the cluster id, which an operator may
 // set, it differs for a cluster that is formed again on empty disks. It is empty until the cluster
