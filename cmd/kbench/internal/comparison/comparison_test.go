@@ -304,7 +304,7 @@ func TestNumber(t *testing.T) {
 // Every metric can be extracted from kbench's output.
 func TestFiguresOfAResult(t *testing.T) {
 	raw := json.RawMessage(`{"produce":{"latency":{"p99_ns":2500000},"records_per_second":null},"broker":{"max_rss_bytes":3145728},"consume":3,
-		"end_to_end":{"count":0,"p99_ns":0}}`)
+		"end_to_end":{"count":0,"p99_ns":null}}`)
 	for name, want := range map[string]float64{"produce.p99": 2.5, "broker.rss": 3} {
 		f, err := FigureOf(name)
 		if err != nil {
@@ -691,31 +691,6 @@ func TestLimitedRunsGetNoVerdict(t *testing.T) {
 		}
 		if !quiet.Verdicts[1].Met || !lines[2].Advantages[0].hasInterval() {
 			t.Errorf("%s: another system or another run has lost its verdict", warning)
-		}
-	}
-}
-
-// Earlier releases stored costs per byte produced and consumed.
-func TestStoredCostsArePerProducedByte(t *testing.T) {
-	stored := []byte(`{"command":"e2e","produce":{"bytes":1000000000,"records":2000000},"consume":{"bytes":1000000000,"records":2000000},
-		"broker":{"cpu_seconds":8,"cpu_seconds_per_gb":4,"written_bytes":1100000000,"written_per_byte":0.55}}`)
-	file := filepath.Join(t.TempDir(), "result.json")
-	if err := os.WriteFile(file, stored, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	single, err := report.ReadMerged([]string{file})
-	if err != nil {
-		t.Fatal(err)
-	}
-	compared := &Outcome{Text: "title x\nrun load e2e\nshow broker.cpu_gb\nshow broker.cpu_record", Systems: []Side{{Name: "a"}},
-		Runs: []Measured{{System: "a", Run: "load", Result: stored}}}
-	var b strings.Builder
-	if err := errors.Join(single.WriteTable(&b), compared.WriteTable(&b)); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"8.00 CPU s/GB produced", "1.10 per byte produced", "s/GB produced 8", "us/record produced 4"} {
-		if !strings.Contains(strings.Join(strings.Fields(b.String()), " "), want) {
-			t.Errorf("the tables lack %q:\n%s", want, &b)
 		}
 	}
 }

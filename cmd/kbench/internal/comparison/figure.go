@@ -109,15 +109,9 @@ func (f Figure) isLatency() bool { return strings.HasSuffix(f.path, "_ns") }
 
 // in finds the figure in the JSON of a result; ok is false when it has none.
 func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
-	if f.divided() {
-		r := decoded(result)
-		r.DivideCosts()
-		costs := map[string]any{"broker": r.Broker, "whole_machine": r.WholeMachine, "without_compiler": withoutCompiler(r.Broker)}
+	if strings.HasPrefix(f.path, "without_compiler.") {
+		costs := map[string]any{"without_compiler": withoutCompiler(decoded(result).Broker)}
 		result, _ = json.Marshal(costs) // after an error, there is no figure
-	}
-	parent := f.path[:strings.LastIndexByte(f.path, '.')+1]
-	if count, _ := lookUp(result, parent+"count"); string(count) == "0" { // earlier releases wrote a latency of 0 without samples
-		return 0, false
 	}
 	raw, ok := lookUp(result, f.path)
 	if !ok || json.Unmarshal(raw, &v) != nil {

@@ -201,7 +201,7 @@ func TestNoPasses(t *testing.T) {
 }
 
 func TestCPUWithoutCompiler(t *testing.T) {
-	const result = `{"produce":{"bytes":2000000000,"records":1000000},"broker":{"cpu_seconds":8,"compiler_seconds":2}}`
+	const result = `{"broker":{"cpu_seconds":8,"compiler_seconds":2,"cpu_seconds_per_gb":4,"cpu_seconds_per_million_records":8}}`
 	for name, want := range map[string]float64{"broker.cpu_gb": 4, "broker.net_cpu_gb": 3, "broker.net_cpu_record": 6} {
 		f, err := FigureOf(name)
 		if err != nil {

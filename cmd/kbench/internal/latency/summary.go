@@ -54,9 +54,6 @@ const P99Samples = 1000
 // Percentiles returns p50 to p99.99, and the maximum.
 func (s *Summary) Percentiles() []Percentile {
 	n := s.Samples
-	if n == 0 { // an earlier release has written the summary
-		n = s.Count
-	}
 	return []Percentile{
 		{"p50", s.P50, n < 20}, {"p90", s.P90, n < 100}, {"p99", s.P99, n < P99Samples},
 		{"p99.9", s.P999, n < 10_000}, {"p99.99", s.P9999, n < 100_000}, {"max", s.Max, false},
@@ -103,7 +100,7 @@ func Merge(a, b Summary) (Summary, error) {
 			}
 		}
 		if sum.TotalCount()-before != s.Count {
-			return Summary{}, errors.New("a latency has no complete histogram; was it written by an earlier release?")
+			return Summary{}, errors.New("a latency has no complete histogram")
 		}
 	}
 	return mergeable(sum, a.Samples+b.Samples), nil

@@ -81,8 +81,6 @@ func (s *Step) Outcome() string {
 	}
 	if s.Producers > 0 {
 		text += fmt.Sprintf(", %d producer(s)", s.Producers)
-	} else if s.MoreProducers { // in the results of earlier releases
-		text += ", with more producers"
 	}
 	return text
 }

@@ -64,7 +64,6 @@ func readEach(file string, visit func(*Result) error) error {
 		} else if err != nil || r.Command == "" {
 			return fmt.Errorf("it is not the --json output of a run: %w", cmp.Or(err, errors.New("it names no command")))
 		}
-		r.DivideCosts()
 		if err := visit(r); err != nil {
 			return err
 		}

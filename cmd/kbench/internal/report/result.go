@@ -231,8 +231,7 @@ func (r *Result) CostBase() (name string, bytes, records int64) {
 	return "", 0, 0
 }
 
-// DivideCosts computes the costs per byte and per record. Stored results need it too, because earlier
-// releases divided by the sum of what was produced and consumed.
+// DivideCosts computes the costs per byte and per record.
 func (r *Result) DivideCosts() {
 	_, bytes, records := r.CostBase()
 	for _, c := range []*Cost{r.Broker, r.WholeMachine, &r.Client} {
