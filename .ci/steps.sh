@@ -559,7 +559,7 @@ step_kerneltls() { netio/kerneltls.sh; }
 # the other sizes, which take most of an hour: the kernel for 64 KiB is built from source.
 step_arm64() { .ci/arm64.sh ${ARM64_PAGES:-16}; }
 
-# Kafka's tools and brokers, adoption and earlier upgrades; the other back-end; a secured cluster with dedicated controllers.
+# Kafka's tools and brokers, and adoption; the other back-end; a secured cluster with dedicated controllers.
 step_interop-rest() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part rest

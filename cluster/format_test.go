@@ -21,17 +21,24 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// formats names the archived directories of earlier releases, by the commit that introduced the
-// format. Each broker was killed after its last acknowledgement and lost all unsynced bytes of its
-// segments, so only the journal has those records. TestMakeFormat creates the archives.
-// From 593aa49 on, they also have the batches of sendIdempotent and the journal of writeAndDelete.
-var formats = []string{"d64f118", "9a4c061", "41a1711", "2b077cd", "558ad5c", "593aa49"}
+// formats names the archived directories of all releases, and of some commits between the first ones. Each broker was killed
+// after its last acknowledgement and lost all unsynced bytes of its segments, so only the journal has those records.
+// TestMakeFormat creates the archives. From 593aa49 on, they also have the batches of sendIdempotent and the journal of writeAndDelete.
+func formats(t *testing.T) []string {
+	commits := []string{"9a4c061", "2b077cd", "558ad5c"}
+	for _, line := range readLines(t, "../release/releases.txt") {
+		if commit, _, _ := strings.Cut(line, " "); commit != "#" {
+			commits = append(commits, commit)
+		}
+	}
+	return commits
+}
 
 // TestEarlierFormats: everything that a broker of an earlier release acknowledged is served, first by
 // that broker, and then by each node after the cluster grows to three.
 func TestEarlierFormats(t *testing.T) {
 	t.Parallel()
-	for _, commit := range formats {
+	for _, commit := range formats(t) {
 		t.Run(commit, func(t *testing.T) {
 			root := t.TempDir()
 			if err := adopttest.Unpack(formatArchive(commit), root); err != nil {

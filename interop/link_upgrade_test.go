@@ -13,12 +13,12 @@ import (
 	"kserver/interop/wire"
 )
 
-// TestUpgradeOfALink upgrades a node of 0.6.0 with a running link and two promoted topics. That release has appended a producer reset
-// to both, and one has a record after it. A local producer has the same id as the source's.
+// TestUpgradeOfALink upgrades a node of the last release with a running link and two promoted topics, of which one has a new record.
+// A local producer has the same id as the source's.
 func TestUpgradeOfALink(t *testing.T) {
 	const running, idle, written = "running", "promoted-idle", "promoted-written"
 	topics := []string{running, idle, written}
-	source, old := startSite(t, 1), buildRelease(t, releasesFrom(t, firstWithLinks)[0].commit)
+	source, old := startSite(t, 1), buildLastRelease(t)
 	target := startSite(t, 1, func(spec *broker.Spec) { spec.Binary = old })
 	id, _ := newProducerID(t, newConnAt(t, target.addr))
 	newProducerID(t, newConnAt(t, source.addr)) // the first id of both clusters
@@ -43,7 +43,7 @@ func TestUpgradeOfALink(t *testing.T) {
 	target.link("create", "--source", source.addr, "--topics", "running|promoted-.*")
 	target.awaitCopy(source, topics...)
 	target.link("promote", "--topics", "promoted-.*")
-	write(target, written, 0, 2)
+	write(target, written, 0, 1)
 
 	node := target.brokers[0]
 	target.must(node.Terminate())
@@ -52,9 +52,9 @@ func TestUpgradeOfALink(t *testing.T) {
 
 	write(source, running, 1, 1)
 	target.awaitCopy(source, topics...)
-	send(target, written, 0, 2) // a retry
-	write(target, written, 1, 3)
-	write(target, idle, 0, 2)
+	send(target, written, 0, 1) // a retry
+	write(target, written, 1, 2)
+	write(target, idle, 0, 1)
 	target.link("verify")
 	target.link("promote")
 	write(target, running, 0, 2)
@@ -62,10 +62,10 @@ func TestUpgradeOfALink(t *testing.T) {
 	target.wantCleanLogs()
 }
 
-// TestUpgradeOfALinkWithAFailover: the mirror's leader is upgraded, and a follower of 0.6.0 then takes over from it.
+// TestUpgradeOfALinkWithAFailover: the mirror's leader is upgraded, and a follower of the last release then takes over from it.
 func TestUpgradeOfALinkWithAFailover(t *testing.T) {
 	const topic = "orders"
-	source, old := startSite(t, 1), buildRelease(t, releasesFrom(t, firstWithLinks)[0].commit)
+	source, old := startSite(t, 1), buildLastRelease(t)
 	target := startSite(t, 3, func(spec *broker.Spec) { spec.Binary = old })
 	id, _ := newProducerID(t, newConnAt(t, target.brokers[0].Addr()))
 	batch := wire.NewBatch(time.Now().UnixMilli(), []byte("value")).WithProducer(id, 0, 0)

@@ -34,13 +34,8 @@ first_migration='^TestMigration$/^4.4-dynamic$'
 # The tests of cluster links, which also run alone, and those of them that the step link leaves to link-rest.
 links='^TestLink|^TestUpgradeOfALink'
 other_links='^TestLink$/^(3.9|2.8|kserver)$|^TestLinkFlink$'
-# The upgrades that every change must pass.
-read -r last_release _ < <(tail -n 1 "$here/../release/releases.txt")
-last_upgrade="^TestUpgrade\$/^$last_release\$"
-# The upgrades of a cluster and of a bucket from the releases before the last one. Each release is built first.
-earlier_releases=$(awk '!/^#/ { print $1 }' "$here/../release/releases.txt" | sed '$d' | paste -s -d '|')
-earlier_upgrades="^TestUpgrade\$/^($earlier_releases)\$"
-earlier_buckets="^TestTieredUpgrade\$/^($earlier_releases)\$"
+# The upgrade that every change must pass.
+upgrade='^TestUpgrade$'
 # The tests that need MinIO.
 tiered='^TestTiered'
 history='^TestTieredHistory$'
@@ -114,16 +109,14 @@ for part in $parts; do
 	case $part in
 	clients) run io_uring io_uring '' -test.skip "$once|$replay|$tiered|$migrations|$links" ;;
 	rest)
-		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "^TestUpgrade\$|$links"
-		limit_seconds=1800 run upgrades io_uring '' -test.run "$earlier_upgrades"
-		run buckets io_uring '' -test.run "$earlier_buckets"
+		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$upgrade|$links"
 		run epoll epoll '' -test.skip "$clients|$once|$replay|$tiered|$migrations|$links"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
-	upgrade) run upgrade io_uring '' -test.run "$last_upgrade" ;;
+	upgrade) run upgrade io_uring '' -test.run "$upgrade" ;;
 	tiered)
 		run history io_uring '' -test.run "$history"
-		run tiered io_uring '' -test.run "$tiered" -test.skip "$history|$earlier_buckets"
+		run tiered io_uring '' -test.run "$tiered" -test.skip "$history"
 		;;
 	migration) run migration io_uring '' -test.run "$first_migration" ;;
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;

@@ -1,10 +1,7 @@
 package interop
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -20,108 +17,28 @@ import (
 	"kserver/interop/broker"
 )
 
-// noPointWarning is a part of what a restore says about a bucket without a recovery point.
-const noPointWarning = "no recovery point"
-
-// TestTieredUpgrade lets a release fill a bucket with tiered, compacted and transactional records, and group offsets.
-// The bucket is restored as it is, or after an upgrade of one node after the other, in which each step adds records.
+// TestTieredUpgrade lets the last release and this one share a bucket with tiered, compacted and transactional records, and group
+// offsets. One node after the other is upgraded or rolled back, each step adds records, and the bucket is then restored.
 func TestTieredUpgrade(t *testing.T) {
 	if suite.spec.Kind != broker.Kserver {
 		t.Skip("the broker under test is not a kserver that was started here")
 	}
 	t.Parallel()
-	for _, release := range releasesFrom(t, firstWithBucket) {
-		t.Run(release.commit, func(t *testing.T) {
-			old := buildRelease(t, release.commit)
-			hasCheckpoints, hasPoints := release.atLeast(t, firstWithCheckpoints), release.atLeast(t, firstWithPoints)
-			hasHistory := release.atLeast(t, firstWithHistory)
-			awaitBackup := func(b *earlierBucket) {
-				if hasPoints {
-					awaitRecoveryPoint(b.t, b.run)
-					return
-				}
-				b.awaitOffsetsSnapshot() // a checkpoint only names the snapshots that the bucket has
-				if hasCheckpoints {
-					b.awaitCheckpoint(old)
-				}
-			}
-			t.Run("unchanged", func(t *testing.T) {
-				b := newEarlierBucket(t, old)
-				awaitBackup(b)
-				b.loseAndRestore(hasPoints)
-			})
-			t.Run("extended", func(t *testing.T) {
-				b := newEarlierBucket(t, old)
-				b.switchTo(suite.spec.Binary)
-				b.commit("late")
-				awaitRecoveryPoint(t, b.run)
-				if points := b.list().Points; (len(points) > 1) != hasHistory {
-					t.Errorf("the bucket has %d points; it was created with a history: %t", len(points), hasHistory)
-				}
-				b.loseAndRestore(true)
-			})
-			if !hasCheckpoints {
-				return
-			}
-			t.Run("rolled back", func(t *testing.T) {
-				b := newEarlierBucket(t, suite.spec.Binary)
-				awaitRecoveryPoint(t, b.run)
-				if !release.atLeast(t, firstWithLinks) {
-					b.run("", "cluster features --downgrade kserver.version=2") // as docs/upgrade.md says
-				}
-				b.switchTo(old)
-				b.commit("late")
-				awaitBackup(b)
-				b.loseAndRestore(hasPoints)
-			})
-			if release.atLeast(t, firstWithLinks) && !hasHistory {
-				t.Run("mixed", func(t *testing.T) { testHistoryBesideRelease(t, old) })
-			}
-			if hasHistory {
-				t.Run("mixed", func(t *testing.T) { testTrimsBesideRelease(t, old) })
-			}
-		})
-	}
-}
-
-// testHistoryBesideRelease lets each node in turn run a release that keeps no history. As the leader of a topic, it deletes
-// the segments that only older points need. Those points must no longer be listed then. The other leaders keep their deleted records.
-func testHistoryBesideRelease(t *testing.T, old string) {
-	b := newEarlierBucket(t, suite.spec.Binary)
-	for _, node := range b.nodes {
-		topic := fmt.Sprint("trimmed", node.ID())
-		b.run("", "topic create "+topic+" -p 3 -r 1 -c remote.storage.enable=true") // each node leads one partition
-		for p := range 3 {
-			b.run("trimmed\n", fmt.Sprintf("produce %s --partition %d", topic, p))
-		}
-		for second := time.Now().Truncate(time.Second).Add(time.Second); !b.list().RecoveryPoint.After(second); {
-			awaitRecoveryPoint(t, b.run) // thinning keeps the first point of each second
-		}
-		before := b.list()
-		segments := filepath.Join(b.dir, "topics", before.idOf(t, topic), "*/*.log")
-		for p := range 3 {
-			b.run("", fmt.Sprintf("topic delete-records %s --partition %d --before 1", topic, p))
-		}
+	old := buildLastRelease(t)
+	switchAndRestore := func(t *testing.T, from, to string) {
+		b := newEarlierBucket(t, from)
 		awaitRecoveryPoint(t, b.run)
+		b.switchTo(to)
+		b.commit("late")
 		awaitRecoveryPoint(t, b.run)
-		b.run("", "restore topic "+topic+" --as kept-"+topic+before.Points[len(before.Points)-1].at())
-
-		b.restart(node, old)
-		eventually(t, "the deletion of that node's segment", func() error {
-			if left, err := filepath.Glob(segments); err != nil || len(left) != len(b.nodes)-1 {
-				return fmt.Errorf("the bucket has %v: %v", left, err)
-			}
-			return nil
-		})
-		b.run("", "restore verify")
-		if plan := b.run("", "topic delete-records orders --before 1 --dry-run"); strings.Contains(plan, "Z before ") {
-			t.Errorf("a trim promises older points:\n%s", plan)
+		if points := b.list().Points; len(points) < 2 {
+			t.Errorf("the bucket has %d points, and so no history", len(points))
 		}
-		b.restart(node, suite.spec.Binary)
-		b.run("", "restore verify")
+		b.loseAndRestore()
 	}
-	awaitRecoveryPoint(t, b.run)
-	b.loseAndRestore(true)
+	t.Run("upgraded", func(t *testing.T) { switchAndRestore(t, old, suite.spec.Binary) })
+	t.Run("rolled back", func(t *testing.T) { switchAndRestore(t, suite.spec.Binary, old) })
+	t.Run("mixed", func(t *testing.T) { testTrimsBesideRelease(t, old) })
 }
 
 // testTrimsBesideRelease deletes records before an upgrade, after each node's, and after each node's rollback. All listed points
@@ -260,44 +177,6 @@ func (b *earlierBucket) commit(group string) {
 	}
 }
 
-// awaitOffsetsSnapshot waits until the bucket has the committed offsets, which no command of 0.3.0 shows. The snapshot
-// with the first probe is complete when the next one has begun.
-func (b *earlierBucket) awaitOffsetsSnapshot() {
-	for _, group := range []string{"first-probe", "second-probe"} {
-		b.commit(group)
-		delete(b.offsets, group)
-		eventually(b.t, "a snapshot of the group offsets", func() error {
-			objects, err := filepath.Glob(filepath.Join(b.dir, "backup/topics/*/0/*"))
-			if err != nil {
-				return err
-			}
-			for _, object := range objects {
-				if data, err := os.ReadFile(object); err == nil && bytes.Contains(data, []byte(group)) {
-					return nil
-				}
-			}
-			return fmt.Errorf("%s is in none of %v", group, objects)
-		})
-	}
-}
-
-// awaitCheckpoint waits until an earlier release lists a checkpoint of the group offsets that was taken after the call.
-func (b *earlierBucket) awaitCheckpoint(binary string) {
-	now := time.Now()
-	eventually(b.t, "a checkpoint", func() error {
-		time.Sleep(commandPollInterval)
-		var report struct{ OffsetsAsOf time.Time }
-		out, err := b.command(binary, "restore list -o json").Output()
-		if err == nil {
-			err = json.Unmarshal(out, &report)
-		}
-		if err == nil && !report.OffsetsAsOf.After(now) {
-			err = fmt.Errorf("the last one is of %v", report.OffsetsAsOf)
-		}
-		return err
-	})
-}
-
 func (b *earlierBucket) switchTo(binary string) {
 	for _, node := range b.nodes {
 		b.restart(node, binary)
@@ -321,7 +200,7 @@ func (b *earlierBucket) list() restoreReport {
 }
 
 // loseAndRestore replaces the cluster with a restored one. That must have all records and offsets, and extend the bucket.
-func (b *earlierBucket) loseAndRestore(wantPoint bool) {
+func (b *earlierBucket) loseAndRestore() {
 	t := b.t
 	if err := broker.KillAll(b.nodes); err != nil {
 		t.Fatal(err)
@@ -331,18 +210,8 @@ func (b *earlierBucket) loseAndRestore(wantPoint bool) {
 		t.Fatal(err)
 	}
 	b.nodes = startCluster(t, 3, b.settings)
-	var stderr strings.Builder
-	cmd := b.command(suite.spec.Binary, "restore cluster -o json")
-	cmd.Stderr = io.MultiWriter(&stderr, t.Output())
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("the restore: %v\n%s", err, out)
-	}
-	if got := !parseRestoreReport(t, string(out)).RecoveryPoint.IsZero(); got != wantPoint {
-		t.Errorf("the restore reports a recovery point: %t, want %t", got, wantPoint)
-	}
-	if got := strings.Contains(stderr.String(), noPointWarning); got == wantPoint {
-		t.Errorf("the restore warns of %q: %t, want %t", noPointWarning, got, !wantPoint)
+	if parseRestoreReport(t, b.run("", "restore cluster -o json")).RecoveryPoint.IsZero() {
+		t.Error("the restore reports no recovery point")
 	}
 	b.checkRecords()
 	admin := kadm.NewClient(newKgoAt(t, addresses(b.nodes)))

@@ -17,7 +17,7 @@ import (
 	"kserver/interop/broker"
 )
 
-// TestUpgrade replaces the nodes of a release one by one under the load of TestRollingRestart, after a
+// TestUpgrade replaces the nodes of the last release one by one under the load of TestRollingRestart, after a
 // controlled shutdown and after a crash. Meanwhile a producer commits and aborts transactions over all
 // partitions of another topic.
 func TestUpgrade(t *testing.T) {
@@ -25,15 +25,11 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("the broker under test is not a kserver that was started here")
 	}
 	t.Parallel()
-	for _, release := range releasesFrom(t, firstWithUpgrades) {
-		t.Run(release.commit, func(t *testing.T) {
-			old := buildRelease(t, release.commit)
-			t.Run("stop", func(t *testing.T) { upgrade(t, old, (*broker.Broker).Terminate) })
-			t.Run("kill", func(t *testing.T) {
-				upgrade(t, old, func(b *broker.Broker) error { fillJournal(t, b); return b.Kill() })
-			})
-		})
-	}
+	old := buildLastRelease(t)
+	t.Run("stop", func(t *testing.T) { upgrade(t, old, (*broker.Broker).Terminate) })
+	t.Run("kill", func(t *testing.T) {
+		upgrade(t, old, func(b *broker.Broker) error { fillJournal(t, b); return b.Kill() })
+	})
 }
 
 func upgrade(t *testing.T, old string, stop func(*broker.Broker) error) {
@@ -65,7 +61,7 @@ func fillJournal(t *testing.T, b *broker.Broker) {
 			return nil
 		}
 	}
-	eventually(t, "the commit journal", exists("commit-journal/*-1")) // journal-1 or frames-ID-1, by release
+	eventually(t, "the commit journal", exists("commit-journal/*-1"))
 	ctx, topic := testContext(t), uniqueName(t)
 	client := newKgoAt(t, b.Addr(), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(client)

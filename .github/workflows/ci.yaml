@@ -16,7 +16,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the tests build earlier releases, and .ci/run compares with the base of the change
+          fetch-depth: 0 # the tests build the last release, and .ci/run compares with the base of the change
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -31,6 +32,7 @@ func init() {
 // process is a node that runs as a child process.
 type process struct {
 	t            *testing.T
+	binary       string // "" for the code under test
 	args         []string
 	address, dir string
 	log          *testkit.Log // the output of the last start
@@ -62,7 +64,7 @@ func processesOf(t *testing.T, roles []string, settings ...string) (nodes []*pro
 
 func (p *process) start() {
 	p.t.Helper()
-	cmd := exec.Command(os.Args[0], p.args...)
+	cmd := exec.Command(cmp.Or(p.binary, os.Args[0]), p.args...)
 	p.log = &testkit.Log{}
 	cmd.Env, cmd.Stdout, cmd.Stderr = []string{asProgram + "=1"}, p.log, p.log
 	var err error
