@@ -31,7 +31,9 @@ const (
 
 var balancerKeys = []*Def{
 	balancerKey(String, BalancerEnable, "auto", choice("auto", "true", "false"),
-		"Whether the controller moves replicas to balance the cluster and to replace brokers that are gone. With false, it only reports its plan, and empties brokers that are being decommissioned. auto means true in a cluster that was created with the balancer, and false in one that was upgraded from an earlier release or from Kafka."),
+		"Whether the controller moves replicas to balance the cluster and to replace brokers that are gone. With false, it only reports "+
+			"its plan, and empties brokers that are being decommissioned. auto means true in a cluster that was created with the "+
+			"balancer, and false in any other, such as one from Kafka."),
 	balancerKey(Long, balancerDelay, "30000", atLeast(1000),
 		"Time for which the cluster must be stable before the balancer evens it out, in milliseconds. It counts from the last start or stop of a broker, and from the end of an operator's reassignment. The balancer also cancels its moves to a broker that has been down for this time."),
 	balancerKey(Long, BalancerHealDelay, "900000", atLeast(-1),
