@@ -64,6 +64,7 @@ func PlanReturn(o Options) (*Plan, error) {
 	p.MetadataVersion = theirs.draft.Image().MetadataVersion()
 	p.checkLevels(theirs.draft.Image(), ours.draft.Image())
 	p.checkTopicsForKafka(ours.draft.Image())
+	p.checkSecretsForKafka(ours.draft.Image())
 	p.checkPartitions(ours.draft.Image(), found)
 	if p.Refused() {
 		return p, nil
@@ -136,6 +137,16 @@ func (p *Plan) checkTopicsForKafka(image *metadata.MetadataImage) {
 	}
 }
 
+// checkSecretsForKafka refuses the dynamic secrets that are encrypted for this node, which Kafka would take literally.
+func (p *Plan) checkSecretsForKafka(image *metadata.MetadataImage) {
+	settings := image.Configs(metadata.BrokerResource(fmt.Sprint(p.NodeID)))
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if configs.IsSealed(key, settings[key]) {
+			p.addFinding(Refusal, "metadata", "the dynamic setting %s is encrypted for kserver: move it into the node's file", key)
+		}
+	}
+}
+
 // checkLevels reports what depends on the feature levels that were raised since the adoption. Kafka keeps its own.
 func (p *Plan) checkLevels(theirs, ours *metadata.MetadataImage) {
 	var raised []string
@@ -191,7 +202,6 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 		p.brokerEpoch = b.Epoch
 	}
 	p.records = nil
-	kept := 0
 	for _, r := range metadata.Difference(theirs.draft.Image(), left) {
 		switch r := r.(type) {
 		case *metadata.FeatureLevelRecord:
@@ -200,38 +210,12 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 			if r.Resource.Type == metadata.ResourceNotes {
 				continue
 			}
-		case *metadata.RemoveAccessControlEntryRecord, *metadata.RemoveUserScramCredentialRecord, *metadata.RemoveDelegationTokenRecord:
-			if !ours.draft.Image().AdoptedInFull() && mayNotBeAdopted(r, ours) {
-				kept++
-				continue
-			}
 		case *metadata.ProducerIDsRecord:
 			r.BrokerID, r.BrokerEpoch = p.NodeID, p.brokerEpoch
 		}
 		p.records = append(p.records, r)
 	}
-	if kept > 0 {
-		p.addFinding(Warning, p.metaDir, "Kafka keeps %d ACLs, SCRAM credentials or delegation tokens that kserver does not have: "+
-			"if you deleted them here, delete them in Kafka again", kept)
-	}
 	return nil
-}
-
-// mayNotBeAdopted reports whether the entry that r removes may never have been adopted, in a directory that
-// an earlier release adopted. Release 0.1.0 did not adopt ACLs, SCRAM credentials or delegation tokens, and
-// Kafka must not lose them. An entry counts as never adopted if kserver has no entry of that kind, and
-// kserver's log does not show the removal.
-func mayNotBeAdopted(r metadata.Record, ours *kraftLog) bool {
-	image := ours.draft.Image()
-	switch r := r.(type) {
-	case *metadata.RemoveAccessControlEntryRecord:
-		return !ours.removed[*r] && image.ACLs().Len() == 0
-	case *metadata.RemoveUserScramCredentialRecord:
-		return !ours.removed[*r] && len(image.ScramCredentials()) == 0
-	case *metadata.RemoveDelegationTokenRecord:
-		return !ours.removed[*r] && len(image.DelegationTokens()) == 0
-	}
-	return false
 }
 
 // imageOf returns the image that results from replaying records.

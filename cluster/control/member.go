@@ -141,9 +141,6 @@ func (p *Plane) BrokerEpoch() int64 {
 	if m := p.member.Load(); m != nil {
 		return m.Epoch()
 	}
-	if own, ok := p.Image().Broker(p.cfg.Broker.NodeID); ok && !p.cfg.Broker.Roles.Broker { // see publish.Publisher.releaseReplicas
-		return own.Epoch
-	}
 	return -1
 }
 
@@ -179,9 +176,8 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 
 // declaredSettings returns what a broker tells the controller about its settings.
 func declaredSettings(b *configs.Broker, sealingKey *[32]byte) []metadata.FeatureRange {
-	declared := append(declaredReplication(b), metadata.DeclareLeaderRacks(),
-		metadata.DeclareWriteCaching(), metadata.DeclareUnsynced(), metadata.DeclareTime(), metadata.DeclareCuts())
-	declared = slices.Concat(declared, metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
+	declared := slices.Concat(declaredReplication(b), metadata.DeclareCapabilities(),
+		metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
 		if b.Remote.AllTopics {

@@ -23,7 +23,7 @@ const (
 // nodeStates holds one note for each node that is not in service, named by the node id.
 var nodeStates = ConfigResource{Type: ResourceNotes, Name: "nodes"}
 
-// NodeStateRecord returns the record that sets the state of a node. It needs kserver.version 1.
+// NodeStateRecord returns the record that sets the state of a node. It needs HasOwnFeatures.
 func NodeStateRecord(id int32, state NodeState) Record {
 	r := &ConfigRecord{Resource: nodeStates, Name: strconv.Itoa(int(id))}
 	if state != NodeInService {
@@ -79,8 +79,7 @@ func GoneNote(broker int32) string { return GonePrefix + strconv.Itoa(int(broker
 // ReplicaHosts returns the number of brokers that can get replicas, including those that are down.
 func (m *MetadataImage) ReplicaHosts() (n int) {
 	for _, b := range m.Brokers() {
-		// A broker without endpoints is a dedicated controller that an earlier release registered.
-		if len(b.Endpoints) > 0 && b.TakesReplicas() && m.NodeState(b.ID) != NodeDraining {
+		if b.TakesReplicas() && m.NodeState(b.ID) != NodeDraining {
 			n++
 		}
 	}

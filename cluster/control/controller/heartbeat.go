@@ -114,7 +114,7 @@ func (c *Controller) agreedMs() int64 {
 // majorityMs returns the time that most clocks have reached, or 0. Other voters need not be awaited: they have sent their times
 // in the election.
 func (c *Controller) majorityMs() int64 {
-	sends := func(b *metadata.Broker) bool { return b.ID != c.cfg.NodeID && b.SendsTime() }
+	sends := func(b *metadata.Broker) bool { return b.ID != c.cfg.NodeID && !b.RunsKafka() }
 	return c.cfg.Clocks.MajorityMs(slices.ContainsFunc(c.draft.Brokers(), sends))
 }
 
@@ -139,12 +139,11 @@ func (c *Controller) actOn(b *metadata.Broker, report *metadata.BrokerReport, ne
 
 // keepsUnfenced reports whether a broker stays unfenced although it asks to be fenced because of its disks. Only a
 // broker that hangs as a whole is fenced, and not if it is the last in an ISR: that would take the partition
-// offline, or lose records in an unclean election. A full broker serves consumers, and is the source of the
-// moves that free its space.
+// offline, or lose records in an unclean election.
 func (c *Controller) keepsUnfenced(b *metadata.Broker) bool {
 	dirs := c.evidence.Broker(b.ID).Dirs()
 	if !dirs.Stalled.All {
-		return dirs.PartlyStalled() || dirs.Full.All // earlier releases ask when all their disks are full
+		return dirs.PartlyStalled()
 	}
 	for t := range c.draft.Topics() {
 		if b.Active() && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return slices.Contains(p.ISR, b.ID) }) {

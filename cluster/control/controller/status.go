@@ -141,8 +141,6 @@ func (c *Controller) Cluster(image *metadata.MetadataImage) *health.Cluster {
 	for _, b := range image.Brokers() {
 		n := operations.Node{ID: b.ID, AsBroker: operations.RoleUp}
 		switch {
-		case c.misregistered(b):
-			continue
 		case b.Fenced:
 			n.AsBroker = operations.RoleDown
 		case b.InControlledShutdown:
@@ -151,7 +149,7 @@ func (c *Controller) Cluster(image *metadata.MetadataImage) *health.Cluster {
 		if b.Rack != nil {
 			n.Rack = *b.Rack
 		}
-		if !b.SendsTime() {
+		if b.RunsKafka() {
 			cluster.Uncompared = append(cluster.Uncompared, b.ID)
 		}
 		cluster.Brokers = append(cluster.Brokers, n)
