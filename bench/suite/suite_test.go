@@ -88,8 +88,7 @@ func TestOldBuild(t *testing.T) {
 	}
 	p := &programs{kserver: "/new", old: "/old"}
 	old, current := p.spec(sys.broker), p.spec("kserver-cache")
-	want := strings.Replace(current.Command, "log.write.caching=true", "log.flush.interval.messages=9223372036854775807", 1)
-	if old.Binary != "/old" || old.Command != want || want == current.Command {
+	if old.Binary != "/old" || old.Command != current.Command {
 		t.Errorf("old %+v, current %+v", old, current)
 	}
 }

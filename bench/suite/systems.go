@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"os"
 	"os/exec"
 	"slices"
@@ -242,10 +241,7 @@ func (p *programs) spec(name string) launch.Spec {
 	case b.kafka:
 		command = kafkaCommand
 	}
-	switch {
-	case b.caching && strings.HasSuffix(name, oldSuffix): // earlier releases have only Kafka's key
-		command += fmt.Sprint(" --override log.flush.interval.messages=", int64(math.MaxInt64))
-	case b.caching:
+	if b.caching {
 		command += " --override " + writeCaching
 	}
 	return launch.Spec{Command: command, Binary: p.binary(name), Backend: "auto"}
