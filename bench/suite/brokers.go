@@ -95,7 +95,7 @@ func (b *runningBroker) start() (*launch.Process, error) {
 		err = errors.Join(err, os.Mkdir(s.Dir, 0o755))
 	}
 	if brokerOf(b.name).tls {
-		err = errors.Join(err, writeCertificate(filepath.Join(b.Dir, certificateFile), filepath.Join(b.Dir, keyFile)))
+		err = errors.Join(err, launch.WriteCertificate(b.Dir))
 	}
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func (b *runningBroker) endpoint() (address string, args []string) {
 		return b.Addr(), nil
 	}
 	secure := launch.Spec{Port: b.Secure}
-	return secure.Addr(), []string{"--tls-ca", filepath.Join(b.Dir, certificateFile)}
+	return secure.Addr(), []string{"--tls-ca", filepath.Join(b.Dir, launch.CertificateFile)}
 }
 
 // makeDir creates a broker's directory, or mounts an emulated volume there until stop.

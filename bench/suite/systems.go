@@ -228,6 +228,15 @@ func (o *options) versionOf(ctx context.Context, p *programs, name string) (stri
 	return version, nil
 }
 
+// tlsSettings make a cluster use TLS for clients and replication. Each node's {dir} is in the cluster's, which has the certificate.
+var tlsSettings = []string{
+	"listeners=" + launch.ForClients + ",SSL://{host}:{secure}," + launch.ForControllers,
+	"advertised.listeners=" + launch.ForClients + ",SSL://{host}:{secure}",
+	"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL", "inter.broker.listener.name=SSL",
+	"ssl.keystore.type=PEM", "ssl.keystore.location={dir}/../" + launch.KeyFile,
+	"ssl.truststore.type=PEM", "ssl.truststore.location={dir}/../" + launch.CertificateFile,
+}
+
 // spec returns how to start a broker.
 func (p *programs) spec(name string) launch.Spec {
 	b, command := brokerOf(name), kserverCommand
@@ -238,6 +247,9 @@ func (p *programs) spec(name string) launch.Spec {
 			settings = append(settings, tlsSettings...)
 		}
 		command = launch.NodeCommand(b.kafka, 3, settings...)
+		if b.tls && b.kafka {
+			command += launch.KafkaTLS
+		}
 	case b.kafka:
 		command = kafkaCommand
 	}

@@ -34,7 +34,8 @@ func (s *jsonValues) place() string {
 	return fmt.Sprintf("line %d", s.start)
 }
 
-// next returns the text of the next value, valid until the next call. It returns io.EOF after the last, and errTooLong for one above MaxBytes.
+// next returns the text of the next value, valid until the next call. It returns io.EOF after the last, and errTooLong for one above
+// MaxBytes.
 func (s *jsonValues) next() ([]byte, error) {
 	for {
 		inArray, afterArray := s.inArray, s.afterArray

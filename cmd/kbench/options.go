@@ -92,7 +92,8 @@ func (o *commonOptions) register(f *pflag.FlagSet) {
 	f.StringToStringVar(&o.labels, "label", nil, "label of the result, key=value")
 	f.IntVar(&o.brokerPID, "broker-pid", 0, "process id of a local broker, to report its CPU time and memory")
 	f.IntSliceVar(&o.cpus, "cpus", nil, "CPU numbers to pin kbench to during the run")
-	f.BoolVar(&o.finalSync, "final-sync", false, "with a local broker: sync all file systems after the run, and count that in the machine's CPU time")
+	f.BoolVar(&o.finalSync, "final-sync", false,
+		"with a local broker: sync all file systems after the run, and count that in the machine's CPU time")
 	f.IntSliceVar(&o.brokerCPUs, "broker-cpus", nil, "CPU numbers to pin the broker (--broker-pid) to during the run")
 	f.BoolVar(&o.limits, "limits", false, "measure the machine's limits first, and report results as percentages of them")
 	f.BoolVar(&o.verify, "verify", false, "stamp every record and verify that none is lost, duplicated, reordered or corrupted")

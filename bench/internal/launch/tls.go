@@ -17,8 +17,8 @@ import (
 
 // The files that WriteCertificate puts into a broker's directory.
 const (
-	keyFile         = "key.pem" // with the certificate
-	certificateFile = "certificate.pem"
+	KeyFile         = "key.pem" // with the certificate
+	CertificateFile = "certificate.pem"
 	ClientFile      = "client.properties"
 )
 
@@ -29,8 +29,8 @@ const KafkaTLS = " ssl.cipher.suites=TLS_AES_128_GCM_SHA256"
 func TLSSettings(prefix string) string {
 	return prefix + strings.Join([]string{
 		"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
-		"ssl.enabled.protocols=TLSv1.3", "ssl.keystore.type=PEM", "ssl.keystore.location={dir}/" + keyFile,
-		"ssl.truststore.type=PEM", "ssl.truststore.location={dir}/" + certificateFile,
+		"ssl.enabled.protocols=TLSv1.3", "ssl.keystore.type=PEM", "ssl.keystore.location={dir}/" + KeyFile,
+		"ssl.truststore.type=PEM", "ssl.truststore.location={dir}/" + CertificateFile,
 	}, prefix)
 }
 
@@ -55,9 +55,9 @@ func WriteCertificate(dir string) error {
 	}
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	pair := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), certificate...)
-	client := "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=" + filepath.Join(dir, certificateFile) + "\n"
+	client := "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=" + filepath.Join(dir, CertificateFile) + "\n"
 	return errors.Join(
-		os.WriteFile(filepath.Join(dir, keyFile), pair, 0o600),
-		os.WriteFile(filepath.Join(dir, certificateFile), certificate, 0o600),
+		os.WriteFile(filepath.Join(dir, KeyFile), pair, 0o600),
+		os.WriteFile(filepath.Join(dir, CertificateFile), certificate, 0o600),
 		os.WriteFile(filepath.Join(dir, ClientFile), []byte(client), 0o600))
 }

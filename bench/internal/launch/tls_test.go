@@ -16,7 +16,7 @@ func TestCertificate(t *testing.T) {
 	if err := WriteCertificate(dir); err != nil {
 		t.Fatal(err)
 	}
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, keyFile), filepath.Join(dir, keyFile))
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, KeyFile), filepath.Join(dir, KeyFile))
 	if err != nil {
 		t.Fatal(err)
 	}
