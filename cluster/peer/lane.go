@@ -101,8 +101,8 @@ func (l *lane) serve(conn, socket net.Conn, versions versions) (answered bool) {
 	return answered
 }
 
-// take moves the queued calls to inFlight, assigns their correlation ids, and returns them.
-func (l *lane) take(correlation *int32) []*call {
+// take moves the queued calls to inFlight, and returns them. It first assigns their correlation ids and versions, which the reader uses.
+func (l *lane) take(correlation *int32, known versions) []*call {
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
 	if l.conn == nil {
@@ -111,7 +111,7 @@ func (l *lane) take(correlation *int32) []*call {
 	taken := l.queue
 	l.queue = nil
 	for _, c := range taken {
-		c.correlation = *correlation
+		c.correlation, c.unsupported = *correlation, known.choose(c.req)
 		*correlation++
 	}
 	l.inFlight = append(l.inFlight, taken...)

@@ -61,7 +61,8 @@ type call struct {
 	done        func(kmsg.Response, error)
 	timer       *time.Timer
 	correlation int32
-	own         bool // sent by the lane itself, not by a caller of Send
+	unsupported error // why the node cannot take req
+	own         bool  // sent by the lane itself, not by a caller of Send
 }
 
 // Send implements Client.

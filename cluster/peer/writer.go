@@ -78,9 +78,9 @@ func (w *writer) renew(ask roundTripper) bool {
 // flush writes the queued requests together.
 func (w *writer) flush() (err error) {
 	l, buf := w.l, w.buf
-	for _, c := range l.take(&w.correlation) {
-		if err := w.versions.choose(c.req); err != nil {
-			l.refuse(c, fmt.Errorf("%w: node %d at %s", err, l.to.ID, l.to.Addr()))
+	for _, c := range l.take(&w.correlation, w.versions) {
+		if c.unsupported != nil {
+			l.refuse(c, fmt.Errorf("%w: node %d at %s", c.unsupported, l.to.ID, l.to.Addr()))
 			continue
 		}
 		longer := l.p.formatter.AppendRequest(buf, c.req, c.correlation)
