@@ -72,13 +72,13 @@ func (p Profile) ownKeys(ctx context.Context) (aws.Credentials, error) {
 	case errors.As(err, new(config.SharedConfigAssumeRoleError)): // it may wrap the next error, for the role's source
 		return aws.Credentials{}, err
 	case errors.As(err, new(config.SharedConfigProfileNotExistError)) && p.name == config.DefaultSharedConfigProfile:
-		return aws.Credentials{}, fmt.Errorf("%w %s", errNoIdentity, p.name)
+		return aws.Credentials{}, p.withoutIdentity()
 	case err != nil:
 		return aws.Credentials{}, err
 	}
 	switch sourceOf(cfg) {
 	case aws.CredentialSourceIMDS, aws.CredentialSourceHTTP:
-		return aws.Credentials{}, fmt.Errorf("%w %s", errNoIdentity, p.name)
+		return aws.Credentials{}, p.withoutIdentity()
 	case aws.CredentialSourceProfileProcess:
 		if p.settings(ctx).RoleARN == "" {
 			cfg.Credentials = processcreds.NewProviderCommand(processcreds.NewCommandBuilderFunc(p.command))

@@ -159,7 +159,10 @@ func TestChoiceOfIdentity(t *testing.T) {
 		"missing source of a role": {config: "[default]\nrole_arn=r\nsource_profile=gone", env: task, want: "error: gone"},
 		"unreadable file":          {env: and(task, []string{"AWS_CONFIG_FILE", "$HOME"}), want: "error: is a directory"},
 		"half of the keys":         {config: "[default]\naws_access_key_id=i", env: instance, want: "error: partial credentials"},
-		"role without a source":    {config: "[default]\nrole_arn=r", env: task, want: "AssumeRole as kserver"},
+		"role without a source":    {config: "[default]\nrole_arn=r", env: instance, want: "error: has role_arn"},
+		"empty secret":             {config: "[default]\naws_access_key_id=i\naws_secret_access_key=", env: instance, want: "error: incomplete"},
+		"misnamed section":         {config: "[profile p]\nregion=r\n[p]\n" + profileKeys, env: and(task, named), want: "error: misnamed"},
+		"keys of another profile":  {config: "[default]\nregion=r\n\n[profile p]\n" + profileKeys, env: task, want: "task"},
 		"failed process":           {config: "[default]\ncredential_process=false", env: task, want: "error: exit status 1"},
 		"process with bad output":  {config: "[default]\ncredential_process=echo hunter2", env: task, want: "error: has printed no keys"},
 		"the same for a role": {

@@ -62,3 +62,26 @@ func checkFile(path string) error {
 	}
 	return err
 }
+
+var (
+	sectionLine  = lazy.Regexp(`^\s*\[\s*(?:profile\s+)?(.*?)\s*\]`)
+	identityLine = lazy.Regexp(`(?i)^\s*(aws_(?:secret_)?access_key\w*|role_arn|credential_process|web_identity\w+|sso_\w+)\s*[=:]\s*\S`)
+)
+
+// withoutIdentity is for a profile in which the SDK has found no identity. It returns errNoIdentity only if the files name none either.
+// The SDK skips one that is incomplete, or whose section is named as in the other file.
+func (p Profile) withoutIdentity() error {
+	for _, path := range []string{p.configFile, p.credentialsFile} {
+		text, _ := os.ReadFile(path) // checkFile reports an error
+		inProfile := false
+		for line := range strings.Lines(string(text)) {
+			if section := sectionLine().FindStringSubmatch(line); section != nil {
+				inProfile = section[1] == p.name
+			} else if key := identityLine().FindStringSubmatch(line); key != nil && inProfile {
+				return fmt.Errorf("%[1]s: profile %[2]s has %[3]s, but is incomplete or misnamed: "+
+					"its section is [%[2]s] in the credentials file, and [profile %[2]s] in the config file", path, p.name, key[1])
+			}
+		}
+	}
+	return fmt.Errorf("%w %s", errNoIdentity, p.name)
+}
