@@ -421,7 +421,6 @@ func readAll(ctx context.Context, s *session, files []string, in recordtext.Inpu
 			defer f.Close()
 			src, in.Name = f, name
 		} else if onTerminal(src) {
-			in.Typed = true
 			s.out.note("type one record per line; press Ctrl-D to end")
 		}
 		if err := readEach(ctx, recordtext.NewReader(src, in), send); err != nil {

@@ -39,8 +39,6 @@ type Input struct {
 	Finish func(*kgo.Record) error
 	// MaxBytes bounds the bytes of one record's text. It must be positive.
 	MaxBytes int
-	// Typed means that a terminal is the source. It sends no byte order mark, and a short first line must not wait for one.
-	Typed bool
 }
 
 // Reader parses records from a stream.
@@ -58,9 +56,7 @@ type Reader struct {
 // NewReader returns a Reader for src. It holds at most one record and a buffer in memory.
 func NewReader(src io.Reader, in Input) *Reader {
 	r := &Reader{in: in, src: src}
-	if !in.Typed {
-		src = textfile.NewReader(bufio.NewReaderSize(src, 64<<10)) // the decoder alone would read 4 KiB at a time
-	}
+	src = textfile.NewReader(src)
 	switch {
 	case in.Whole:
 	case in.JSON:

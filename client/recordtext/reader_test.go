@@ -201,9 +201,7 @@ func (r repeat) Read(p []byte) (int, error) {
 
 // TestReadAtOnce checks that a record is returned as soon as its last byte arrives, for interactive input.
 func TestReadAtOnce(t *testing.T) {
-	for text, in := range map[string]Input{
-		"a\n": {Typed: true}, "{}": {JSON: true, Typed: true}, "ab\n": {}, "{ }": {JSON: true}, "\ufeff\n": {},
-	} {
+	for text, in := range map[string]Input{"a\n": {}, "{}": {JSON: true}, "\ufeff\n": {}} {
 		typed, typing := io.Pipe()
 		go typing.Write([]byte(text))
 		in.MaxBytes = 100
