@@ -82,6 +82,8 @@ const (
 	TagDirStalled = 10_038
 	// TagShortOfCPU is in a BrokerHeartbeat request, and is empty: see metadata.BrokerReport.ShortOfCPU.
 	TagShortOfCPU = 10_039
+	// TagUnavailable is in a BrokerHeartbeat request: see metadata.BrokerReport.Unavailable.
+	TagUnavailable = 10_042
 	// TagAbsence, in the stored value of a copied offset, is an int64: for how many milliseconds the link's source has lacked it.
 	TagAbsence = 10_095
 )

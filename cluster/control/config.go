@@ -169,7 +169,7 @@ type Replicas interface {
 	DamageReports() []metadata.DamageReport
 	OutOfSpace() []metadata.LogEnd
 	LogEnds(questions []metadata.LogEnd) []metadata.LogEnd
-	Unavailable(topic string, index int32) bool
+	Unavailable() []metadata.PartitionID
 	Timings() *metadata.Timings
 	Slow() metadata.SlowSet
 	SetSlow(metadata.SlowSet)

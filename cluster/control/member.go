@@ -123,7 +123,7 @@ func (p *Plane) report() metadata.BrokerReport {
 	r := metadata.BrokerReport{
 		Losses: p.publisher.Losses(), Damage: replicas.DamageReports(), OutOfSpace: replicas.OutOfSpace(), Stalled: p.Stalls.stalledDirs(),
 		Timings: p.Stalls.timings(), Slow: replicas.Slow(), Contacts: replicas.Lease().Contacts().Report(), Logins: p.cfg.Logins(),
-		TimeMs: p.cfg.Clock.Now().UnixMilli(), ShortOfCPU: p.cfg.ShortOfCPU != nil && p.cfg.ShortOfCPU(),
+		TimeMs: p.cfg.Clock.Now().UnixMilli(), ShortOfCPU: p.cfg.ShortOfCPU != nil && p.cfg.ShortOfCPU(), Unavailable: replicas.Unavailable(),
 	}
 	if p.cfg.Store != nil {
 		r.Store = p.cfg.Store()

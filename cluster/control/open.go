@@ -81,7 +81,7 @@ func (p *Plane) openController() (err error) {
 	p.background = p.cfg.Executor()
 	cfg.Members, cfg.Background, cfg.Clocks = p.members, p.background, p.clocks
 	cfg.LocalDirs, cfg.LocalStore, cfg.AskFeatures = p.cfg.Logs.PartitionDirs, p.cfg.Store, p.askFeatures
-	cfg.LocalUnavailable = func(topic string, index int32) bool { return p.cfg.Replicas().Unavailable(topic, index) }
+	cfg.LocalUnavailable = func() []metadata.PartitionID { return p.cfg.Replicas().Unavailable() }
 	cfg.Serving = func() bool { return p.Unready() == "" }
 	p.controller, err = controller.New(cfg)
 	return err

@@ -29,6 +29,8 @@ type BrokerReport struct {
 	ShortOfCPU bool
 	// OutOfSpace lists in-sync followers that could not append their leader's records because their disk is full.
 	OutOfSpace []LogEnd
+	// Unavailable lists replicas that serve nothing, up to MaxLogEnds. One that no other can replace still leads in the metadata.
+	Unavailable []PartitionID
 	// LogEnds answers the questions in the response to an earlier heartbeat (protocol.TagLogEnds).
 	LogEnds []LogEnd
 	// Store is nil if the broker uses no object store.
@@ -73,6 +75,7 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	r.Slow.Encode(tags)
 	encodeList(tags, protocol.TagHandovers, r.Drained)
 	encodeList(tags, protocol.TagUndrained, r.Undrained)
+	encodeList(tags, protocol.TagUnavailable, r.Unavailable[:min(len(r.Unavailable), MaxLogEnds)])
 	encodeList(tags, protocol.TagContacts, r.Contacts)
 	encodeList(tags, protocol.TagAcksOne, r.AcksOne)
 	EncodeLogEnds(tags, protocol.TagOutOfSpace, r.OutOfSpace)
@@ -98,6 +101,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
 	r.Drained, r.Contacts = decodeList[int64](tags, protocol.TagHandovers), decodeList[Contact](tags, protocol.TagContacts)
 	r.AcksOne, r.Undrained = decodeList[int32](tags, protocol.TagAcksOne), decodeList[PartitionID](tags, protocol.TagUndrained)
+	r.Unavailable = decodeList[PartitionID](tags, protocol.TagUnavailable)
 	r.Timings, r.Slow, r.Store = decodeTimings(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
 	decodeAnswerFields(tags, r.LogEnds)

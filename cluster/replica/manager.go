@@ -2,6 +2,7 @@ package replica
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -283,8 +284,20 @@ func (m *Manager) Offline(topic string, index int32) bool {
 	return err == nil && p.log.Err() != nil
 }
 
-// Unavailable is like Offline, but also holds for a leader that is known to wait for the bucket.
-func (m *Manager) Unavailable(topic string, index int32) bool {
-	p, err := m.Partition(topic, index)
-	return err == nil && (p.log.Err() != nil || (p.activated.Load() && p.Restoring()))
+// Unavailable lists the replicas that are Offline, and the leaders that are known to wait for the bucket.
+func (m *Manager) Unavailable() (ids []metadata.PartitionID) {
+	topics, _ := m.unsortedSnapshot()
+	for _, t := range topics {
+		for i, p := range t.Partitions {
+			if p != nil && p.unavailable() {
+				ids = append(ids, metadata.PartitionID{TopicID: t.ID, Index: int32(i)}) // a missing log does not know its topic's id
+			}
+		}
+	}
+	slices.SortFunc(ids, metadata.PartitionID.Compare)
+	return ids
+}
+
+func (p *Partition) unavailable() bool {
+	return p.log.Err() != nil || (p.activated.Load() && p.Restoring())
 }

@@ -152,7 +152,6 @@ func expectReducedStatus(t *testing.T, address string, active, down int32) {
 	}
 }
 
-// A single node may be stopped, with a warning. While no broker responds, --wait keeps trying until its timeout.
 // No other broker can lead, so the metadata does not show that a partition is offline.
 func TestSingleNodeWithAMissingPartition(t *testing.T) {
 	t.Parallel()
@@ -167,6 +166,23 @@ func TestSingleNodeWithAMissingPartition(t *testing.T) {
 	u.contains(client.ExitFailed, "cluster health", "1 partition is offline")
 }
 
+// The controller learns the same of another node from its heartbeats.
+func TestBrokerWithAMissingPartition(t *testing.T) {
+	t.Parallel()
+	layout, dir := testkit.NewLayout(t, testkit.Controller, testkit.Broker), t.TempDir()
+	serveWith(t, layout.Settings(1)...)
+	settings := layout.Settings(2, "log.dirs", dir)
+	u, stop := serveWith(t, settings...)
+	u.run(exitOK, "produce", "t", "--value", "v")
+	stop()
+	if err := os.RemoveAll(filepath.Join(dir, "t-0")); err != nil {
+		t.Fatal(err)
+	}
+	u, _ = serveWith(t, settings...)
+	u.contains(client.ExitFailed, "cluster health", "1 partition is offline")
+}
+
+// A single node may be stopped, with a warning. While no broker responds, --wait keeps trying until its timeout.
 func TestClusterHealthOfASingleNode(t *testing.T) {
 	t.Parallel()
 	u, stop := serveWith(t, "log.dirs", t.TempDir())

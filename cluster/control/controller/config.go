@@ -50,8 +50,8 @@ type Config struct {
 	Serving func() bool
 	// LocalDirs returns the log directories of the broker in this process. It may be nil.
 	LocalDirs func() []engine.DirInfo
-	// LocalUnavailable reports whether its replica of a partition serves nothing. It may be nil, and must not block.
-	LocalUnavailable func(topic string, index int32) bool
+	// LocalUnavailable returns that broker's metadata.BrokerReport.Unavailable. It may be nil, and must not block.
+	LocalUnavailable func() []metadata.PartitionID
 	// LocalStore returns that broker's report on the object store, or nil. It may be nil.
 	LocalStore func() *metadata.StoreReport
 	// ClusterID returns the id for a new cluster. It is called once, when the log is empty.

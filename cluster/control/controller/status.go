@@ -87,12 +87,29 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 		}
 		if b.ID == c.localBroker() && len(image.Brokers()) == 1 && c.cfg.LocalDirs != nil {
 			observeOwnDirs(cluster, n, image, c.cfg.LocalDirs())
-			if n.AsBroker == operations.RoleUp && c.cfg.LocalUnavailable != nil {
-				markOffline(cluster, func(p health.Partition) bool { return c.cfg.LocalUnavailable(p.Topic, p.Index) })
+		}
+	}
+	if offline := c.ledButUnavailable(image); len(offline) > 0 {
+		markOffline(cluster, func(p health.Partition) bool { return offline[p.Partition] })
+	}
+	return cluster
+}
+
+// ledButUnavailable returns the partitions whose leader serves nothing. The local broker may send no heartbeats, so it is asked.
+func (c *Controller) ledButUnavailable(image *metadata.MetadataImage) map[operations.Partition]bool {
+	found := make(map[operations.Partition]bool)
+	for _, b := range image.Brokers() {
+		ids := c.evidence.Broker(b.ID).Unavailable()
+		if b.ID == c.localBroker() && c.cfg.LocalUnavailable != nil && c.cfg.Serving() {
+			ids = c.cfg.LocalUnavailable()
+		}
+		for _, id := range ids {
+			if t, p := image.Partition(id); p != nil && p.Leader == b.ID {
+				found[operations.Partition{Topic: t.Name, Index: id.Index}] = true
 			}
 		}
 	}
-	return cluster
+	return found
 }
 
 // observeOwnDirs adds the state of the log directories of a cluster's only broker, n. With no broker to

@@ -44,6 +44,8 @@ type session struct {
 	handovers map[metadata.PartitionID]*handover
 	damage    map[metadata.PartitionID]Damage
 	store     *metadata.StoreReport
+	// unavailable is as in metadata.BrokerReport.
+	unavailable []metadata.PartitionID
 	// storeWrites is StoreReport.Writes at the last call of MarkUploads.
 	storeWrites int64
 }
@@ -55,6 +57,9 @@ func (b *Broker) Dirs() Dirs { return b.dirs }
 
 // Logins returns the report on logins in the last heartbeat.
 func (b *Broker) Logins() operations.Logins { return b.logins }
+
+// Unavailable returns the replicas that served nothing at the last heartbeat.
+func (b *Broker) Unavailable() []metadata.PartitionID { return b.session.unavailable }
 
 // Damage returns the damaged replicas in the last heartbeat.
 func (b *Broker) Damage() map[metadata.PartitionID]Damage { return b.session.damage }

@@ -31,7 +31,7 @@ func (t *Tracker) Heartbeat(image *metadata.MetadataImage, b *metadata.Broker, r
 	state.session.heard, state.published = t.cfg.Now(), req.CurrentMetadataOffset
 	awaited := state.session.awaited
 	state.session.awaited = false
-	state.logins, state.session.store = report.Logins, report.Store
+	state.logins, state.session.store, state.session.unavailable = report.Logins, report.Store, report.Unavailable
 
 	dirs := t.takeDirs(b.ID, Dirs{Offline: len(req.OfflineLogDirs), Full: report.Full, Stalled: report.Stalled})
 	contacts := t.takeContacts(image, b, report.Contacts)
