@@ -468,6 +468,11 @@ func (r *fuzzRound) checkHealth() {
 
 // restart stops or kills the node, and compares its state after the next start.
 func (r *fuzzRound) restart() {
+	for _, b := range r.node.image().Brokers() {
+		if b.ID != 1 { // an election after a kill asks the replicas for their log ends, and a forged broker never answers
+			askAsAdmin[*kmsg.UnregisterBrokerResponse](r, &kmsg.UnregisterBrokerRequest{BrokerID: b.ID})
+		}
+	}
 	before, disk := r.state(), r.node.disk
 	if r.rng.IntN(2) == 0 {
 		disk = disk.Kill()

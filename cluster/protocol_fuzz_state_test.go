@@ -83,6 +83,7 @@ func (s nodeState) addMetadata(image *metadata.MetadataImage) {
 			if id, err := metadata.ParseUUID(fact.name); err == nil && record.Resource.Type == metadata.ResourceNotes {
 				if topic, ok := image.TopicByID(id); ok { // such as the pins that an explicit assignment leaves
 					fact.kind, fact.name = "topic", topic.Name
+					fact.volatile = record.Name == "grows.to" && *record.Value == "1" // a finished task, which the next heartbeat removes
 				}
 			}
 		case *metadata.DelegationTokenRecord:
