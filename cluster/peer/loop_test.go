@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,17 +22,15 @@ import (
 )
 
 // pollingLoop is a Loop that ends after a number of turns.
-type pollingLoop struct {
-	turnsLeft atomic.Int64
-	inTurn    atomic.Bool
-}
+type pollingLoop struct{ turnsLeft atomic.Int64 }
+
+// calledByLoop reports whether a pollingLoop is on this goroutine's stack.
+func calledByLoop() bool { return bytes.Contains(debug.Stack(), []byte("(*pollingLoop).Watch")) }
 
 func (l *pollingLoop) Watch(fd int, readable func() bool) {
 	for more := true; more && l.turnsLeft.Add(-1) >= 0; {
 		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, -1) // a signal only causes an empty turn
-		l.inTurn.Store(true)
 		more = readable()
-		l.inTurn.Store(false)
 	}
 }
 
@@ -87,7 +86,7 @@ func TestLoopReadsResponses(t *testing.T) {
 					if err != nil || !bytes.Equal(r.(*kmsg.SyncGroupResponse).MemberAssignment, assignment(size)) {
 						t.Errorf("the response of %d bytes is wrong: %v", size, err)
 					}
-					done <- loop.inTurn.Load()
+					done <- calledByLoop()
 				})
 				return <-done
 			}
@@ -97,7 +96,7 @@ func TestLoopReadsResponses(t *testing.T) {
 				}
 			}
 			done := make(chan bool)
-			c.Send(to, "fetch", new(kmsg.SyncGroupRequest), time.Hour, func(kmsg.Response, error) { done <- loop.inTurn.Load() })
+			c.Send(to, "fetch", new(kmsg.SyncGroupRequest), time.Hour, func(kmsg.Response, error) { done <- calledByLoop() })
 			if <-done {
 				t.Error("the loop has called a function that may block")
 			}
