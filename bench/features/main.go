@@ -1,7 +1,7 @@
 // Features times what users call, each on a small and a large input: the commands in each format beside kcat, the admin commands, the
 // registry's API, the console's pages, a link, and the bucket. It prints a Markdown table.
 //
-//	go run ./bench/features --binary ./kserver                 everything, in about two minutes
+//	go run ./bench/features --binary ./kserver                 everything, in about six minutes
 //	go run ./bench/features --binary ./kserver produce link    only the groups with these names
 //
 // Every step is a shell command, as a user would type it; steps.go lists them. It needs bash, curl and kcat.

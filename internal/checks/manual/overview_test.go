@@ -8,11 +8,11 @@ import (
 
 // overviewRows are the rows of the chart in README.md. The last two fields name a figure, as in the manual's tables.
 var overviewRows = []struct{ title, detail, unit, scenario, figure string }{
-	{"CPU time, ordinary batches", "16 KiB at 60 MB/s; shorter is better", "s/GB", "rate-16k", "cpu"},
-	{"CPU time, keyed records", "with two groups; shorter is better", "µs/record", "keyed", "cpu-record"},
-	{"Latency at a light load", "produce p50; shorter is better", "ms", "light", "p50"},
+	{"CPU time, three replicas", "whole machine; shorter is better", "s/GB", "three-rate", "machine"},
+	{"Throughput, three replicas", "on one disk; longer is better", "MB/s", "three-speed", "mb"},
+	{"Latency, three replicas", "one producer, p50; shorter is better", "ms", "three-alone", "p50"},
+	{"CPU time, one node", "16 KiB at 60 MB/s; shorter is better", "s/GB", "rate-16k", "cpu"},
 	{"Throughput of a burst", "16 KiB batches; longer is better", "MB/s", "speed-16k", "mb"},
-	{"Throughput, full page cache", "64 KiB batches; longer is better", "MB/s", "full-cache", "mb"},
 	{"Throughput, cloud volume", "16 KiB batches; longer is better", "MB/s", "full-volume", "mb"},
 	{"Reading a backlog", "beside producers; longer is better", "MB/s", "backlog", "mb-reader"},
 	{"Memory of an idle broker", "resident; shorter is better", "MiB", "start", "rss"},
