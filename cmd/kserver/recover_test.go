@@ -102,6 +102,12 @@ func (p *process) logs(text string, times int) {
 	})
 }
 
+// leads reports whether the node is the active controller.
+func (p *process) leads() bool {
+	log := p.log.String()
+	return strings.Count(log, "this node is the active controller") > strings.Count(log, "is no longer the active controller")
+}
+
 const servesClients = "\nadvertised"
 
 func startAll(nodes ...*process) {
@@ -161,11 +167,20 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 	u.run(exitOK, "partition", "elect", "t")
 	produceValues(t, survivor.address, "t", kgo.AllISRAcks(), "a", "b")
 	u.prints("a\n", "consume", "t", "--group", "g", "-n", "1")
+	if nodes[1].leads() {
+		nodes[2].kill() // first, so that no majority is left to elect the survivor
+	}
 	nodes[1].destroy()
 	nodes[2].destroy()
 	produceValues(t, survivor.address, "t", kgo.NoAck(), "uncommitted") // without a lease or a follower, it acknowledges nothing
 
 	// Only doctor suggests the recovery, and only when it knows of both losses.
+	testkit.Slow.Eventually(t, "the survivor to step down", func() error { // a leader would send its log to an empty voter
+		if survivor.leads() {
+			return errors.New(survivor.log.String())
+		}
+		return nil
+	})
 	nodes[1].start()
 	survivor.logs("has no metadata", 1)
 	suggests := func() bool {

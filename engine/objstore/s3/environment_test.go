@@ -40,7 +40,7 @@ func TestRoleDoesNotReplaceProfile(t *testing.T) {
 		"[profile p]\nrole_arn=r\nsource_profile=q":                             "failed to load assume role",
 		"[profile p]\nrole_arn=r\naws_access_key_id=i\naws_secret_access_key=s": "127.0.0.1:1",
 		"[profile p]\ncredential_process=false now":                             "error in credential_process",
-		"[profile p]\nROLE_ARN=r":                                               "127.0.0.1:1",
+		"[profile p]\nROLE_ARN=r":                                               "incomplete",
 		"[profile p]\nregion=r\nnonsense":                                       "malformed",
 		"[profile q]\nregion=r":                                                 "failed to get shared config profile, p",
 	} {
