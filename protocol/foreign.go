@@ -5,9 +5,11 @@ import (
 	"sync"
 )
 
-// foreignShapes lists the responses that a node accepts from another cluster, in the notation of shapes. None of these
-// requests changes that cluster; Metadata could create topics before version 4.
+// foreignShapes lists the responses that a node accepts from another cluster, in the notation of shapes. Only Produce
+// changes that cluster; Metadata could create topics before version 4.
 var foreignShapes = [...]shape{
+	{0, 5, 11, 9, `[{s [{i h l l l [{i s}]@8+ s@8+ #0{i i}}]}] i #0[{i s i s}]`}, // Produce
+
 	{1, 5, 15, 12, `i h@7+ i@7+ [{s@-12 u@13+ [{i h l l l [{l l}] i@11+ y #0{i l} #1{i i} #2{l i}}]}] #0[{i s i s}]`}, // Fetch
 
 	{2, 2, 7, 6, `i [{s [{i h l l i@4+}]}]`},                                                     // ListOffsets

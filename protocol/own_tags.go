@@ -84,6 +84,8 @@ const (
 	TagShortOfCPU = 10_039
 	// TagUnavailable is in a BrokerHeartbeat request: see metadata.BrokerReport.Unavailable.
 	TagUnavailable = 10_042
+	// TagMembersWait is in a group of a DescribeGroups response, and is a sentence: why a cluster link lets no member join.
+	TagMembersWait = 10_043
 	// TagAbsence, in the stored value of a copied offset, is an int64: for how many milliseconds the link's source has lacked it.
 	TagAbsence = 10_095
 )

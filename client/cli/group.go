@@ -151,6 +151,8 @@ type groupDescription struct {
 	Lag int64 `json:"lag"`
 	// LagSeconds is the maximum over the partitions, null if none is known.
 	LagSeconds *float64 `json:"lag_seconds"`
+	// Waiting says why a cluster link lets no member join.
+	Waiting string `json:"waiting,omitempty"`
 	lagGaps
 }
 
@@ -172,6 +174,9 @@ func newGroupDescribeCommand(c *connection) *cobra.Command {
 			g, err := s.cluster.describeGroup(ctx, name)
 			if err == nil {
 				err = s.cluster.addOffsets(ctx, &g)
+			}
+			if err == nil && !g.active() {
+				g.Waiting, err = client.WhyMembersWait(ctx, s.cluster.cl, name)
 			}
 			if failures.add(err) {
 				described = append(described, g)
@@ -291,6 +296,9 @@ func (g groupDescription) print(w io.Writer) error {
 		visible(g.Name), g.Type, g.State, cmp.Or(visible(g.Assignor), "-"), g.Coordinator, len(g.Members), total, cmp.Or(ago(g.LagSeconds), "-"))
 	if err != nil {
 		return err
+	}
+	if g.Waiting != "" {
+		fmt.Fprintf(w, "waiting      %s\n", visible(g.Waiting))
 	}
 	if g.Note != "" {
 		fmt.Fprintf(w, "note         %s\n", g.Note)

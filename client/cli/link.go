@@ -21,7 +21,7 @@ func newLinkCommand(environ []string) *cobra.Command {
 		Use:     "link",
 		Aliases: []string{"links"},
 		Short:   "Mirror another cluster into kserver with the same offsets, and switch over",
-		Long: `A link copies topics, their settings and group offsets from another cluster, which it only reads.
+		Long: `A link copies topics, their settings and group offsets from another cluster. It only reads, unless you give --forward.
 Send these commands to the kserver cluster that has the copies. See docs/link.md.`,
 	})
 	c := newConnection(cmd, environ)
@@ -79,7 +79,7 @@ func newLinkAlterCommand(c *connection) *cobra.Command {
 		Use:     "alter NAME",
 		Short:   "Change the settings of a link",
 		Long:    "Change the settings of a link. Each flag replaces its whole setting, and an empty value clears it. Mirrors stay.",
-		Example: "  kserver link alter prod --topics 'orders.*' --topics payments\n  kserver link alter prod --rate ''",
+		Example: "  kserver link alter prod --topics 'orders.*' --topics payments\n  kserver link alter prod --forward '.*' --rate ''",
 	})
 	addLinkFlags(cmd)
 	dryRun := dryRunFlag(cmd)

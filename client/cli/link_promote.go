@@ -18,8 +18,8 @@ func newLinkPromoteCommand(c *connection) *cobra.Command {
 	return promotionCommand(c, operations.LinkPromote, &cobra.Command{
 		Use:   "promote NAME",
 		Short: "Turn mirrors into ordinary topics, or refuse if that would lose anything",
-		Long: `Turn mirrors into ordinary topics, and wait until they accept writes. First stop their producers and consumers at the source:
-the command refuses if it finds new records, lag, an open transaction, or a group that still consumes.`,
+		Long: `Turn mirrors into ordinary topics, and wait until they accept writes. Forwarded producers see only a pause.
+The command refuses if the source has another producer, an open transaction or a group that still consumes, or if a mirror lags.`,
 		Example: "  kserver link promote prod --dry-run\n  kserver link promote prod --topics 'orders.*'",
 	})
 }
@@ -56,6 +56,7 @@ type promotion struct {
 	Groups    int   `json:"groups"`
 	OffsetsMs int64 `json:"offsets_ms"`
 	ContactMs int64 `json:"contact_ms"`
+	forwards  bool
 }
 
 // mirrorCut is where copying has ended in a partition. Lag is what the source had beyond that at the last contact.
@@ -77,7 +78,7 @@ func promote(ctx context.Context, s *session, change operations.AlterLink) error
 	if err != nil {
 		return err
 	}
-	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs, l.ContactMs}
+	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs, l.ContactMs, len(l.Settings.Forward) > 0}
 	if altered.Obstacles.Total > 0 {
 		return p.refuse(s.out, change.ValidateOnly)
 	}
@@ -161,6 +162,9 @@ func (p promotion) print(w io.Writer, failover bool) error {
 		headings, columns = headings+" LAST-KNOWN-LAG ABORTED-TRANSACTIONS", 5
 		p.Note("last contact with the source: %s", knownTime(p.ContactMs, " ago"))
 		p.Note("records that the source has from the cut on are missing here; there can be more than the last known lag")
+		if p.forwards {
+			p.Note("forwarded records: no acknowledged one is missing")
+		}
 		p.Note("topic settings: up to a minute older than the last contact; check any retention that was raised since then")
 		p.Note("group offsets: %s; consumers repeat what they have read since then", groupOffsetsAge(p.Groups, p.OffsetsMs))
 	}

@@ -36,6 +36,7 @@ func linkSettings(s *operations.LinkSettings) []linkSetting {
 		{"source-config", &s.SourceConfig, "`name` of a client properties file in cluster.link.config.dir on the brokers"},
 		{"topics", &s.Topics, "mirror the topics that match this `pattern`"},
 		{"exclude-topics", &s.ExcludeTopics, "leave out the topics that match this `pattern`"},
+		{"forward", &s.Forward, "let the mirrors that match this `pattern` accept records, and pass them to the source"},
 		{"groups", &s.Groups, "copy offsets only for the groups that match this `pattern`"},
 		{"exclude-groups", &s.ExcludeGroups, "leave out the groups that match this `pattern`"},
 		{"acls", &s.ACLs, "also copy ACLs"},

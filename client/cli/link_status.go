@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -100,6 +101,11 @@ func linkSummary(l operations.LinkStatus) string {
 
 func printMirrors(w io.Writer, mirrors []operations.MirrorStatus) error {
 	var rows [][]string
+	headings := "TOPIC PARTITIONS STATE" + lagHeadings
+	forwards := slices.ContainsFunc(mirrors, func(m operations.MirrorStatus) bool { return m.Forwarding != nil })
+	if forwards {
+		headings += "FORWARDED DIRECT NO-DIRECT-FOR "
+	}
 	for _, m := range mirrors {
 		state := string(m.State)
 		if m.Failover {
@@ -115,9 +121,15 @@ func printMirrors(w io.Writer, mirrors []operations.MirrorStatus) error {
 			state += fmt.Sprintf(", %d overtaken", m.Overtaken)
 		}
 		lag, lagTime, contact := lagCells(m.MirrorLag, m.State == operations.Mirroring)
-		rows = append(rows, []string{m.Topic, fmt.Sprint(m.PartitionCount), state, lag, lagTime, contact, m.Problem})
+		row := []string{m.Topic, fmt.Sprint(m.PartitionCount), state, lag, lagTime, contact}
+		if t := m.Forwarding; t != nil {
+			row = append(row, fmt.Sprint(t.Forwarded), fmt.Sprint(t.Direct), knownTime(t.QuietMs, ""))
+		} else if forwards {
+			row = append(row, "", "", "")
+		}
+		rows = append(rows, append(row, m.Problem))
 	}
-	return Table(w, "TOPIC PARTITIONS STATE"+lagHeadings+"PROBLEM", rows)
+	return Table(w, headings+"PROBLEM", rows)
 }
 
 func printMirrorPartitions(w io.Writer, mirrors []operations.MirrorStatus) error {

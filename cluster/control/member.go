@@ -178,6 +178,7 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 func declaredSettings(b *configs.Broker, sealingKey *[32]byte) []metadata.FeatureRange {
 	declared := slices.Concat(declaredReplication(b), metadata.DeclareCapabilities(),
 		metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
+	declared = append(declared, metadata.DeclareForwarding())
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
 		if b.Remote.AllTopics {

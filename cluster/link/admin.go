@@ -180,7 +180,15 @@ func (l *link) try(t *serial.Task) (survey, error) {
 		return survey{}, err
 	}
 	found, err := l.syncTopics(t, true)
-	if found.omissions = merge(groups.omissions, found.omissions); !groups.hidden && !isStop(err) {
+	found.omissions = merge(groups.omissions, found.omissions)
+	cannotForward := false
+	if err == nil {
+		cannotForward, err = l.tryForwarding(t, &found)
+	}
+	switch {
+	case cannotForward && !groups.hidden:
+		return found, errNotCopied("The link cannot forward.", found.faults)
+	case !groups.hidden && !isStop(err):
 		return found, err
 	}
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 // The way back is a link in the other direction. A topic that has had no record since the cut is a prefix of its promoted mirror,
 // so it continues in place. Any other is left alone: truncating it would remove committed records.
 
-// maxPromotedBytes limits the JSON that a source can make this broker decode.
-const maxPromotedBytes = 2 << 20
+// maxLinksBytes limits the JSON that a source can make this broker decode.
+const maxLinksBytes = 2 << 20
 
 // failback finds the local topics that can become mirrors in place.
 type failback struct {
@@ -65,25 +65,31 @@ func (f *failback) adopt(t *serial.Task, local *metadata.Topic, want *metadata.M
 }
 
 func (f *failback) askSource(t *serial.Task) error {
-	arguments, _ := json.Marshal(operations.DescribeLinks{PromotedFrom: f.l.m.image().ClusterID}) // strings always encode
-	resp, err := askAny[*protocol.DescribeLinksResponse](t, f.l.source, "metadata", func() kmsg.Request {
-		return &protocol.DescribeLinksRequest{Arguments: arguments}
-	})
-	switch {
-	case errors.Is(err, peer.ErrUnsupported):
+	links, err := f.l.source.describeLinks(t, operations.DescribeLinks{PromotedFrom: f.l.m.image().ClusterID})
+	if errors.Is(err, peer.ErrUnsupported) {
 		return errors.New("this cluster has a topic of that name, and --failback needs a kserver cluster as the source")
-	case err != nil:
-		return err
-	case resp.ErrorCode != 0:
-		return refusal(resp.ErrorCode, "Describe on the cluster")
-	case len(resp.Result) > maxPromotedBytes:
-		return errors.New("the source has too many promoted topics")
 	}
-	links, err := resultOf[operations.Links](resp)
 	for i := 0; err == nil && i < len(links.Promoted); i++ {
 		f.promoted[links.Promoted[i].Topic] = links.Promoted[i]
 	}
 	return err
+}
+
+// describeLinks fails with peer.ErrUnsupported unless the source is kserver.
+func (s *source) describeLinks(t *serial.Task, what operations.DescribeLinks) (*operations.Links, error) {
+	arguments, _ := json.Marshal(what) // plain values always encode
+	resp, err := askAny[*protocol.DescribeLinksResponse](t, s, "metadata", func() kmsg.Request {
+		return &protocol.DescribeLinksRequest{Arguments: arguments}
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case resp.ErrorCode != 0:
+		return nil, refusal(resp.ErrorCode, "Describe on the cluster")
+	case len(resp.Result) > maxLinksBytes:
+		return nil, stopf("the source has too many mirrors or promoted topics")
+	}
+	return resultOf[operations.Links](resp)
 }
 
 // promotedFrom is the source's part.

@@ -3,6 +3,7 @@ package link
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -60,7 +61,7 @@ func (e *feed) receive(g *replica.AppendGroup, data *kmsg.FetchResponseTopicPart
 }
 
 // report tells the partition about the response to a request from the time sentMs.
-func (e *feed) report(sentMs int64) {
+func (e *feed) report(sentMs int64, now time.Time) {
 	p := e.p
 	compared := e.phase() != comparing
 	if e.unverified && compared {
@@ -88,6 +89,7 @@ func (e *feed) report(sentMs int64) {
 			p.history.CaughtUp = 1
 		}
 		p.saw(sighting{e.end, cmp.Or(e.confirmedMs, sentMs)})
+		p.forwarding.saw(e.end, now)
 	}
 	if compared && !p.final() && (e.grew || e.next >= e.end) {
 		p.problem = nil

@@ -191,7 +191,7 @@ func (f *fetcher) fetch(t *serial.Task) {
 	for _, e := range f.feeds {
 		e.p.throttledMs = inMs(sentMs, took+pause)
 		if e.err = cmp.Or(e.err, err); informative {
-			e.report(sentMs)
+			e.report(sentMs, sent.Add(took))
 			moved = moved || e.received
 		}
 	}
@@ -210,7 +210,7 @@ func (f *fetcher) fetch(t *serial.Task) {
 func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
 	tuning := &f.l.source.tuning
 	req := f.session.request(f.byID, size)
-	req.Rack, req.MaxWaitMillis, req.MinBytes = f.rack, tuning.waitMs(), min(max(tuning.MinBytes, 1), req.MaxBytes)
+	req.Rack, req.MaxWaitMillis, req.MinBytes = f.rack, tuning.waitMs(), min(f.l.minFetchBytes(), req.MaxBytes)
 	if f.session.full() { // without a session, the first partitions would always fill the response
 		served := 0
 		for i, e := range f.feeds {

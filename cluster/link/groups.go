@@ -47,7 +47,19 @@ func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (*sn
 }
 
 // readGroups takes a snapshot of the groups whose coordinators respond.
-func (l *link) readGroups(t *serial.Task, mirrors []*mirror, stable bool) (_ *snapshot, err error) {
+func (l *link) readGroups(t *serial.Task, mirrors []*mirror, stable bool) (*snapshot, error) {
+	s, err := l.readOffsets(t, mirrors, stable, nil)
+	if err == nil {
+		err = l.readEnds(t, s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// readOffsets begins a snapshot. It has only the sorted groups in only, unless that is nil.
+func (l *link) readOffsets(t *serial.Task, mirrors []*mirror, stable bool, only []string) (_ *snapshot, err error) {
 	s := &snapshot{read: l.m.now(), readMs: l.m.nowMs(), mirrors: map[string]*mirror{}, down: map[int32]error{}}
 	for _, m := range mirrors {
 		s.mirrors[m.Name] = m
@@ -61,6 +73,10 @@ func (l *link) readGroups(t *serial.Task, mirrors []*mirror, stable bool) (_ *sn
 	if err != nil {
 		return nil, err
 	}
+	listed = slices.DeleteFunc(listed, func(g *sourceGroup) bool {
+		_, wanted := slices.BinarySearch(only, g.name)
+		return only != nil && !wanted
+	})
 	if len(mirrors) == 0 { // no offset is needed, and a sample finds the missing permissions in time
 		listed = listed[:min(len(listed), 4*groupsAtOnce)]
 	}
@@ -99,16 +115,22 @@ func (l *link) readGroups(t *serial.Task, mirrors []*mirror, stable bool) (_ *sn
 			s.groups = append(s.groups, g)
 		}
 	}
+	return s, nil
+}
+
+// readEnds completes a snapshot.
+func (l *link) readEnds(t *serial.Task, s *snapshot) (err error) {
 	if len(s.groups) > 0 {
 		if s.awaited, err = l.topicsToCopy(t); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	others := slices.DeleteFunc(slices.Clone(s.awaited), func(m *mirror) bool { return s.mirrors[m.Name] != nil })
-	if s.ends, err = l.source.ends(t, slices.Concat(mirrors, others)); err != nil {
-		return nil, err
+	topics := slices.DeleteFunc(slices.Clone(s.awaited), func(m *mirror) bool { return s.mirrors[m.Name] != nil })
+	for _, name := range slices.Sorted(maps.Keys(s.mirrors)) {
+		topics = append(topics, s.mirrors[name])
 	}
-	return s, nil
+	s.ends, err = l.source.ends(t, topics)
+	return err
 }
 
 // stillIn returns the mirrors of a snapshot that are still being copied, as they are now.

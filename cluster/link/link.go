@@ -39,8 +39,13 @@ type link struct {
 	// Lists are replaced and never changed, so a task can keep one while it waits.
 	mirrors  []*mirror    // by name, including the promoted ones
 	led      []*partition // those that this broker leads, until they are promoted
+	ledByID  map[metadata.PartitionID]*partition
 	fetchers map[fetcherKey]*fetcher
-	sync     syncState // of the coordinator
+	outboxes map[int32]*outbox // by broker of the source
+	// forwardBytes is the memory of the batches that wait for a hold or for the source.
+	forwardBytes int
+	joins        joins
+	sync         syncState // of the coordinator
 	// described is when syncTopics has last compared the settings of all mirrors. Zero makes that due.
 	described time.Time
 	// leftOut names, by topic, the settings of the source that its last comparison has not taken.
@@ -52,18 +57,27 @@ type link struct {
 	latest atomic.Pointer[operations.LinkStatus]
 }
 
-// mirror is a topic of the link in one image.
+// mirror is a topic of the link in one image. It never changes, so any goroutine may read it.
 type mirror struct {
 	*metadata.Topic
 	metadata.Mirror
 	// These are from its settings.
 	compacted     bool
 	tombstoneLife int64
+	forwards      bool
+	traffic       *traffic // the same in all images
+	link          *link
 }
 
-func newMirror(t *metadata.Topic, note metadata.Mirror) *mirror {
-	return &mirror{t, note, configs.MirrorCompacted(t.Configs), tombstoneLife(t.Configs)}
+func (l *link) newMirror(t *metadata.Topic, note metadata.Mirror) *mirror {
+	counts := new(traffic)
+	if known := l.m.mirror(t.ID); known != nil {
+		counts = known.traffic
+	}
+	return &mirror{t, note, configs.MirrorCompacted(t.Configs), tombstoneLife(t.Configs), l.selects.forwards(t.Name), counts, l}
 }
+
+func (m *mirror) copies() bool { return m.State == operations.Mirroring }
 
 func (m *mirror) partition(index int) operations.Partition {
 	return operations.Partition{Topic: m.Name, Index: int32(index)}
@@ -78,6 +92,7 @@ func (m *Manager) newLink(stored metadata.Link) *link {
 	l := &link{
 		m: m, name: stored.Name, logger: m.cfg.Logger.With("link", stored.Name), fetchers: map[fetcherKey]*fetcher{},
 		tasks: serial.Tasks{Clock: m.cfg.Clock, Executor: m.requests.Executor}, leftOut: map[string]error{},
+		outboxes: map[int32]*outbox{}, joins: joins{asked: map[string][]func(groupState){}, waiting: map[string]*waitingGroup{}},
 	}
 	l.configure(stored)
 	return l
@@ -113,13 +128,13 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 	if stored.Revision != l.Revision {
 		l.configure(stored)
 	}
-	before := make(map[metadata.PartitionID]*partition, len(l.led))
+	before := l.ledByID
 	for _, p := range l.led {
-		before[p.id], p.wanted = p, false
+		p.wanted = false
 	}
-	l.mirrors, l.led = nil, nil
+	l.mirrors, l.led, l.ledByID = nil, nil, make(map[metadata.PartitionID]*partition, len(before))
 	for topic, note := range image.Mirrors(&l.Link) {
-		m, ends, histories := newMirror(topic, note), image.MirrorEnds(topic.ID), image.MirrorHistories(topic)
+		m, ends, histories := l.newMirror(topic, note), image.MirrorEnds(topic.ID), image.MirrorHistories(topic)
 		l.mirrors = append(l.mirrors, m)
 		for i, state := range m.Partitions {
 			if state.Leader != l.m.cfg.NodeID || !m.ReadOnly() {
@@ -144,7 +159,8 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 				p.problem = stop{reason, true}
 			}
 			p.of, p.wanted = m, l.State == operations.LinkActive && m.State == operations.Mirroring
-			l.led = append(l.led, p)
+			p.forwarding.traffic = m.traffic
+			l.led, l.ledByID[p.id] = append(l.led, p), p
 		}
 	}
 }
@@ -187,7 +203,7 @@ func (l *link) keepRouting(t *serial.Task) {
 // reroute believes that a partition is gone or has an older leader only after several responses, because one broker may be stale.
 func (l *link) reroute(p *partition, c *catalog) {
 	const proof = 5
-	r, err := c.route(p.of.partition(int(p.id.Index)), p.of.SourceID)
+	r, err := c.route(p.name(), p.of.SourceID)
 	if older := err == nil && r.epoch >= 0 && r.epoch < p.sourceEpoch; !older && !isStop(err) {
 		p.misses = 0
 	} else if p.misses++; p.misses < proof {
@@ -227,4 +243,12 @@ func (l *link) spend(bytes int) throttle.Turn {
 func (l *link) fetchBytes(most int) int {
 	most = min(most, int(cmp.Or(l.source.tuning.MaxBytes, math.MaxInt32)))
 	return int(min(int64(most), 1+cmp.Or(l.Settings.Rate, math.MaxInt32)/int64(1+len(l.fetchers))))
+}
+
+// minFetchBytes returns fetch.min.bytes. It does not apply while producers wait for the fetches.
+func (l *link) minFetchBytes() int32 {
+	if len(l.Settings.Forward) > 0 {
+		return 1
+	}
+	return max(l.source.tuning.MinBytes, 1)
 }

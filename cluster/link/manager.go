@@ -55,12 +55,15 @@ type Manager struct {
 	outdated  atomic.Bool // a call of reconcile is posted
 	used      atomic.Bool // anything was posted
 	closed    atomic.Bool
-	links     atomic.Pointer[[]*link] // by name; only the executor replaces the list
+	links     atomic.Pointer[[]*link]                   // by name; only the executor replaces the list
+	mirrors   atomic.Pointer[map[metadata.UUID]*mirror] // of all links; only the executor replaces the map
 
 	// Owned by the executor.
-	requests serial.Tasks
-	serving  int                        // the number of operators' requests among them
-	disks    map[string]serial.Executor // for the calls that block on a log directory
+	requests  serial.Tasks
+	serving   int                        // the number of operators' requests among them
+	disks     map[string]serial.Executor // for the calls that block on a log directory
+	held      []*Batch                   // their verdict was holdBatch
+	holdTimer serial.Timer
 }
 
 // NewManager returns a Manager without links.
@@ -68,6 +71,8 @@ func NewManager(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, requests: serial.Tasks{Clock: cfg.Clock, Executor: cfg.Executor()}, disks: map[string]serial.Executor{}}
 	m.published.Store(metadata.NewImage(""))
 	m.links.Store(new([]*link))
+	m.mirrors.Store(new(map[metadata.UUID]*mirror))
+	m.holdTimer = serial.Timer{Clock: cfg.Clock, Executor: m.requests.Executor}
 	return m
 }
 
@@ -97,7 +102,7 @@ func (m *Manager) reconcile() {
 		return
 	}
 	var links []*link
-	image := m.image()
+	image, mirrors := m.image(), map[metadata.UUID]*mirror{}
 	for _, stored := range image.Links() {
 		l := m.find(stored.Name)
 		if l == nil || l.ID != stored.ID {
@@ -106,9 +111,17 @@ func (m *Manager) reconcile() {
 		}
 		l.update(image, stored)
 		links = append(links, l)
+		for _, topic := range l.mirrors {
+			mirrors[topic.ID] = topic
+		}
 	}
+	m.mirrors.Store(&mirrors)
 	m.replaceLinks(links)
+	m.dispatchHeld()
 }
+
+// mirror returns nil if no link has the topic.
+func (m *Manager) mirror(topic metadata.UUID) *mirror { return (*m.mirrors.Load())[topic] }
 
 func (m *Manager) replaceLinks(links []*link) {
 	for _, l := range *m.links.Swap(&links) {
@@ -154,6 +167,8 @@ type Stats struct {
 	Name string
 	// Bytes counts the records that this broker has read from the source.
 	Bytes int64
+	// Traffic has this broker's counts for the mirrors that forward, by name.
+	Traffic map[string]operations.MirrorTraffic
 	// Status is at most a few seconds old. It is nil unless this broker is the coordinator.
 	Status *operations.LinkStatus
 }
@@ -161,7 +176,7 @@ type Stats struct {
 // Stats returns an entry for each link.
 func (m *Manager) Stats() (stats []Stats) {
 	for _, l := range *m.links.Load() {
-		stats = append(stats, Stats{l.name, l.bytes.Load(), l.latest.Load()})
+		stats = append(stats, Stats{l.name, l.bytes.Load(), m.traffic(l), l.latest.Load()})
 	}
 	return stats
 }

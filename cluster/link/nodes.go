@@ -31,6 +31,9 @@ const (
 type NodeRequest struct {
 	// Report names the link whose progress is wanted.
 	Report string `json:"report,omitempty"`
+	// Hold goes with Report. The mirrors with these ids forward nothing for HoldMs from now; 0 releases them.
+	Hold   []metadata.UUID `json:"hold,omitzero"`
+	HoldMs int64           `json:"hold_ms,omitempty"`
 	// Probe is a link whose source the broker must be able to reach.
 	Probe   *metadata.Link      `json:"probe,omitempty"`
 	Offsets []*group.Copy       `json:"offsets,omitzero"`
@@ -46,6 +49,8 @@ type NodeRequest struct {
 // NodeResponse is the response to a NodeRequest.
 type NodeResponse struct {
 	Progress []progress `json:"progress,omitzero"`
+	// Traffic has this broker's counts for the mirrors that forward, by name.
+	Traffic map[string]operations.MirrorTraffic `json:"traffic,omitzero"`
 	// Sync is set by the coordinator.
 	Sync    *syncReport          `json:"sync,omitempty"`
 	Offsets []group.Copied       `json:"offsets,omitzero"`
@@ -74,11 +79,13 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 	m.storeAbsences(t, req.Absences)
 	resp := &NodeResponse{Offsets: m.storeOffsets(t, req.Offsets), Commits: m.storeCommits(t, req.Commits), Ends: m.localEnds(t, req.Ends)}
 	if l := m.find(req.Report); l != nil {
-		nowMs := m.nowMs()
+		l.holdMirrors(req.Hold, req.HoldMs)
+		now, nowMs := m.now(), m.nowMs()
 		for _, p := range l.led {
 			l.inspect(p)
-			resp.Progress = append(resp.Progress, p.progress(nowMs))
+			resp.Progress = append(resp.Progress, p.progress(now, nowMs))
 		}
+		resp.Traffic = m.traffic(l)
 		if m.coordinates() {
 			resp.Sync = l.sync.report(l.m.now(), l.State == operations.LinkPaused)
 		}
@@ -135,6 +142,9 @@ func (m *Manager) change(t *serial.Task, c *metadata.LinkChange) (refused []oper
 	})
 	if err != nil {
 		return nil, err
+	}
+	if c.Write && len(c.Link.Settings.Forward) > 0 && c.ValidateOnly && !changed.Forwards {
+		return nil, protocol.Errorf(protocol.UnsupportedVersion, "The controller runs a release that cannot forward. Upgrade all nodes first.")
 	}
 	return changed.Refused, serial.Within[error](t, nodeTimeout, errTimeout, func(done func(error)) {
 		m.cfg.Control.Await(changed.Offset, done)

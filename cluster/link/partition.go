@@ -49,6 +49,10 @@ type partition struct {
 	// history is what this leader knows, and stored what the metadata has.
 	history, stored metadata.MirrorHistory
 
+	forwarding forwarding
+	// deniedUntil is deniedFor after the source has last refused the link's user a write.
+	deniedUntil time.Time
+
 	settled    operations.MirrorState // the last state in which replica.Mirror.Settled held
 	inspecting bool
 }
@@ -62,6 +66,8 @@ func newPartition(id metadata.PartitionID, hosted *replica.Partition, epoch int3
 		backoff: clock.Backoff{Min: tick, Max: refreshInterval},
 	}
 }
+
+func (p *partition) name() operations.Partition { return p.of.partition(int(p.id.Index)) }
 
 func (p *partition) final() bool {
 	s, _ := errors.AsType[stop](p.problem)
@@ -112,6 +118,10 @@ type progress struct {
 	Final     bool                   `json:"final,omitempty"`
 	Settled   operations.MirrorState `json:"settled,omitempty"`
 	History   metadata.MirrorHistory `json:"history,omitzero"`
+	// QuietMs is as in operations.MirrorTraffic, and Drained is forwarding.drained. Denied means that the source denies Write.
+	QuietMs int64 `json:"quiet_ms"`
+	Drained bool  `json:"drained,omitempty"`
+	Denied  bool  `json:"denied,omitempty"`
 }
 
 var unknownLag = operations.MirrorLag{Records: operations.Unknown, Ms: operations.Unknown, ContactMs: operations.Unknown}
@@ -120,9 +130,10 @@ func unknownPartition(index int32) operations.MirrorPartition {
 	return operations.MirrorPartition{Index: index, End: operations.Unknown, SourceEnd: operations.Unknown, MirrorLag: unknownLag}
 }
 
-func (p *partition) progress(nowMs int64) progress {
+func (p *partition) progress(now time.Time, nowMs int64) progress {
 	r := progress{MirrorPartition: unknownPartition(p.id.Index), Topic: p.id.TopicID, Epoch: p.epoch, Final: p.final(), Settled: p.settled}
 	r.OpenTxns, r.Problem, r.Stopped = p.openTxns, sentence(p.problem), isStop(p.problem)
+	r.QuietMs, r.Drained, r.Denied = p.forwarding.quietMs(now), p.forwarding.drained(now), now.Before(p.deniedUntil)
 	r.History, r.Unverified = p.history, p.history.Doubts > p.history.Verified
 	if p.fetching && p.problem == nil && nowMs < p.throttledMs && nowMs > inMs(p.seen.ms, refreshInterval) {
 		r.Problem = fmt.Sprintf("a quota of the source holds it back for another %d s", 1+(p.throttledMs-nowMs)/1000)

@@ -29,6 +29,8 @@ type promotion struct {
 	schemas bool
 	// commits are those that prove has found complete here.
 	commits []txn.ForeignCommit
+	// held has the mirrors whose forwarding drain has stopped.
+	held []metadata.UUID
 	omissions
 }
 
@@ -43,6 +45,7 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 		}
 	}
 	p := &promotion{l: l, req: req, only: only, schemas: l.takesSchemas(only)}
+	defer p.release()
 	change := &metadata.LinkChange{Link: l.Link, ValidateOnly: req.ValidateOnly}
 	mirrors, ends := p.mirrors(), len(only) == 0 && l.State != operations.LinkEnded
 	result := &operations.LinkAltered{}
@@ -81,6 +84,7 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 	if _, err := l.m.change(t, change); err != nil || req.ValidateOnly {
 		return result, err
 	}
+	p.held = nil // a leader that has yet to learn of the step must not forward again
 	// Until now the promotion could fail, and a producer could go on at the source.
 	if err := l.m.sendCommits(t, p.commits); err != nil {
 		result.NotCopied = concat(listOf([]operations.Reason{commitsNotCarried(sentence(err))}), result.NotCopied)
@@ -105,8 +109,8 @@ func (p *promotion) object(topic, group, format string, args ...any) {
 	p.faults = append(p.faults, operations.Reason{Topic: topic, Group: group, Reason: fmt.Sprintf(format, args...)})
 }
 
-// prove reads the source twice. If nothing has changed and the mirrors have it all, it copies the group offsets for the
-// last time, and keeps the completed commits. Otherwise it notes the faults.
+// prove reads the source twice. If only forwarded records have arrived and the mirrors have it all, it copies the group offsets
+// for the last time, keeps the completed commits, and holds the forwarding. Otherwise it notes the faults.
 // It returns the mirrors that it has checked, and the waived ones.
 func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	if p.l.State != operations.LinkActive {
@@ -123,21 +127,7 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 		return nil, err
 	}
 	v, mirrors := p.l.gather(t), p.l.stillIn(after)
-	for _, m := range mirrors {
-		for i := range m.Partitions {
-			if err := p.checkPartition(v.of(m, i), m.partition(i), before, after); err != nil {
-				p.object(m.Name, "", "partition %d: %s", i, sentence(err))
-				break
-			}
-		}
-		if slices.ContainsFunc(p.l.m.image().MirrorHistories(m.Topic), metadata.MirrorHistory.MayReviveKeys) {
-			p.object(m.Name, "", "it is unverified, so deleted keys could survive: "+
-				"run kserver link verify, and if it differs, delete the local topic for a new copy")
-		}
-		if _, more := after.ends.errs[m.partition(len(m.Partitions))]; more {
-			p.object(m.Name, "", "it has new partitions at the source: try again")
-		}
-	}
+	p.checkMirrors(v, mirrors, before, after.ends, false)
 	p.checkGroups(t, before, after)
 	if h := p.l.findHoldup(v, before); h != nil && len(p.faults) == 0 { // a topic that stays; after has the same offsets
 		p.faults = append(p.faults, h.reason())
@@ -154,6 +144,9 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 		p.notices = append(p.notices, commitsNotCarried(sentence(notCarried)))
 	}
 	p.omissions = merge(p.l.missingRecords(v), merge(p.omissions, after.omissions))
+	if err == nil && len(p.faults)+len(p.conflicts) == 0 && !p.req.ValidateOnly { // last, because producers wait from here on
+		err = p.drain(t, mirrors, before)
+	}
 	return append(mirrors, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return !p.waives(m.Name) })...), err
 }
 
@@ -175,20 +168,45 @@ func (p *promotion) observe(t *serial.Task) (*snapshot, error) {
 	return p.l.takeSnapshot(t, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return p.waives(m.Name) }), true)
 }
 
-func (p *promotion) checkPartition(own progress, key operations.Partition, before, after *snapshot) error {
-	first, firstErr := before.ends.get(key)
-	end, err := after.ends.get(key)
+// checkMirrors objects to the mirrors that lack records, given the source's ends before the quiet period and after it.
+func (p *promotion) checkMirrors(v *view, mirrors []*mirror, before *snapshot, ends offsets, held bool) {
+	for _, m := range mirrors {
+		for i := range m.Partitions {
+			if err := p.checkPartition(m, i, v.of(m, i), before, ends, held); err != nil {
+				p.object(m.Name, "", "partition %d: %s", i, sentence(err))
+				break
+			}
+		}
+		if slices.ContainsFunc(p.l.m.image().MirrorHistories(m.Topic), metadata.MirrorHistory.MayReviveKeys) {
+			p.object(m.Name, "", "it is unverified, so deleted keys could survive: "+
+				"run kserver link verify, and if it differs, delete the local topic for a new copy")
+		}
+		if ends.has(m.partition(len(m.Partitions))) {
+			p.object(m.Name, "", "it has new partitions at the source: try again")
+		}
+	}
+}
+
+func (p *promotion) checkPartition(m *mirror, index int, own progress, before *snapshot, ends offsets, held bool) error {
+	first, firstErr := before.ends.get(m.partition(index))
+	end, err := ends.get(m.partition(index))
+	if m.forwards && !held { // its end still moves
+		end = first
+	}
+	watchedMs := p.l.m.now().Sub(before.read).Milliseconds()
 	switch {
 	case own.Problem != "":
 		return stopf("%s", own.Problem)
 	case firstErr != nil || err != nil:
 		return fmt.Errorf("%w: try again", cmp.Or(err, firstErr))
-	case first != end || own.End > end:
-		return stopf("the source still gets records: stop its producers")
-	case own.ContactMs < 0 || own.ContactMs > p.l.m.now().Sub(before.read).Milliseconds():
+	case m.forwards && own.QuietMs >= 0 && own.QuietMs < watchedMs:
+		return stopf("the source still gets records directly, or a leader has just changed: move its producers here, and try again")
+	case !m.forwards && (first != end || own.End > end):
+		return stopf("the source still gets records: stop its producers, or move them here with --forward")
+	case own.ContactMs < 0 || own.ContactMs > watchedMs:
 		return stopf("the mirror's leader has not heard from the source lately: try again")
-	case own.End < end:
-		return stopf("the mirror lags by %d records: let it catch up", end-own.End)
+	case min(own.End, own.SourceEnd) < end:
+		return stopf("the mirror lags by %d records: let it catch up", end-min(own.End, own.SourceEnd))
 	case own.OpenTxns > 0:
 		return stopf("a transaction is open at the source: let it end")
 	}

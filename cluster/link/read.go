@@ -22,7 +22,7 @@ func (m *Manager) Read(req *operations.ReadLinkSource, done func(*operations.Sou
 			note := m.image().Mirror(topic)
 			for _, l := range *m.links.Load() {
 				if l.ID == note.Link {
-					records, err := l.read(t, newMirror(topic, note), req)
+					records, err := l.read(t, l.newMirror(topic, note), req)
 					if err != nil && !isStop(err) {
 						err = protocol.Errorf(protocol.LeaderNotAvailable, "%s", sentence(err)) // retriable
 					}

@@ -54,7 +54,7 @@ func (p patterns) without(name string) patterns {
 var providerTopics = lazy.Regexp(`^(__.*_canary(_state)?|__CruiseControlMetrics|_confluent-(telemetry-)?metrics)$`)
 
 // selection holds the patterns of a link's settings.
-type selection struct{ topics, notTopics, groups, notGroups, skipDeleted patterns }
+type selection struct{ topics, notTopics, groups, notGroups, skipDeleted, forward patterns }
 
 func newSelection(s *operations.LinkSettings) (_ selection, first error) {
 	of := func(expressions []string) patterns {
@@ -62,7 +62,7 @@ func newSelection(s *operations.LinkSettings) (_ selection, first error) {
 		first = cmp.Or(first, err)
 		return compiled
 	}
-	all := selection{of(s.Topics), of(s.ExcludeTopics), of(s.Groups), of(s.ExcludeGroups), of(s.SkipDeleted)}
+	all := selection{of(s.Topics), of(s.ExcludeTopics), of(s.Groups), of(s.ExcludeGroups), of(s.SkipDeleted), of(s.Forward)}
 	return all, first
 }
 
@@ -74,6 +74,11 @@ func (s *selection) topic(name string) bool {
 
 // excludes reports whether the operator does without a topic. A mirror that exists keeps copying.
 func (s *selection) excludes(topic string) bool { return s.notTopics.match(topic) }
+
+// forwards reports whether a mirror accepts records. Only the source's registry may write its schemas.
+func (s *selection) forwards(topic string) bool {
+	return s.forward.match(topic) && topic != protocol.SchemasTopic
+}
 
 func (s *selection) group(name string) bool {
 	return (len(s.groups) == 0 || s.groups.match(name)) && !s.notGroups.match(name)

@@ -44,7 +44,11 @@ type sourceTopic struct {
 	err      error
 	replicas int
 	leaders  []leader // by partition
+	// allowed is what the link's user may do, or 0 if the source has not said that.
+	allowed acl.Operations
 }
+
+func (t *sourceTopic) denies(op acl.Operation) bool { return t.allowed != 0 && !t.allowed.Has(op) }
 
 // leader is the leader of a source partition. Its epoch may be -1.
 type leader struct{ broker, epoch int32 }
@@ -103,11 +107,14 @@ func (s *source) compareLeaders(t *serial.Task, c *catalog, names []string) {
 }
 
 func topicIn(t *kmsg.MetadataResponseTopic, version int16, permissions bool) *sourceTopic {
-	code := protocol.ErrorCode(t.ErrorCode)
-	if code == protocol.None && permissions && t.AuthorizedOperations > 0 && !acl.Operations(t.AuthorizedOperations).Has(acl.Read) {
+	topic, code := &sourceTopic{id: t.TopicID, internal: t.IsInternal}, protocol.ErrorCode(t.ErrorCode)
+	if permissions {
+		topic.allowed = acl.Operations(max(t.AuthorizedOperations, 0))
+	}
+	if code == protocol.None && topic.denies(acl.Read) {
 		code = protocol.TopicAuthorizationFailed
 	}
-	topic := &sourceTopic{id: t.TopicID, internal: t.IsInternal, err: refusal(int16(code), "Read on the topic")}
+	topic.err = refusal(int16(code), "Read on the topic")
 	if code == protocol.UnknownTopicOrPartition {
 		topic.err = errTopicDeleted // a topic that ACLs hide has another code
 	}

@@ -3,6 +3,7 @@ package link
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -19,7 +20,8 @@ const overdue = 5 * time.Minute
 // view holds what the brokers have reported about a link.
 type view struct {
 	reports map[reportKey]progress
-	sync    *syncReport // nil if the coordinator has not responded
+	traffic map[string]operations.MirrorTraffic // the sums of the brokers' counts
+	sync    *syncReport                         // nil if the coordinator has not responded
 }
 
 type reportKey struct {
@@ -28,10 +30,18 @@ type reportKey struct {
 }
 
 // gather asks all brokers for their progress.
-func (l *link) gather(t *serial.Task) *view {
-	v, brokers := &view{reports: map[reportKey]progress{}}, l.m.activeBrokers()
+func (l *link) gather(t *serial.Task) *view { return l.gatherAfter(t, &NodeRequest{}) }
+
+// gatherAfter is gather with a request that has a Hold.
+func (l *link) gatherAfter(t *serial.Task, req *NodeRequest) *view {
+	v, brokers := &view{reports: map[reportKey]progress{}, traffic: map[string]operations.MirrorTraffic{}}, l.m.activeBrokers()
+	req.Report = l.Name
 	_ = serial.Each(t, len(brokers), brokers, func(t *serial.Task, id int32) error {
-		if resp, err := l.m.askBroker(t, id, &NodeRequest{Report: l.Name}); err == nil {
+		if resp, err := l.m.askBroker(t, id, req); err == nil {
+			for name, own := range resp.Traffic {
+				sum := v.traffic[name]
+				v.traffic[name] = operations.MirrorTraffic{Forwarded: sum.Forwarded + own.Forwarded, Direct: sum.Direct + own.Direct}
+			}
 			for _, p := range resp.Progress {
 				v.reports[reportKey{metadata.PartitionID{TopicID: p.Topic, Index: p.Index}, p.Epoch}] = p
 			}
@@ -46,7 +56,7 @@ func (l *link) gather(t *serial.Task) *view {
 func (v *view) of(m *mirror, index int) progress {
 	p, ok := v.reports[reportKey{m.partitionID(index), m.Partitions[index].LeaderEpoch}]
 	if !ok {
-		p.MirrorPartition = unknownPartition(int32(index))
+		p.MirrorPartition, p.QuietMs = unknownPartition(int32(index)), operations.Unknown
 		p.Problem = "the mirror has no leader, or its leader has not reported"
 	}
 	return p
@@ -64,7 +74,7 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 		Groups: sync.Groups, OffsetsMs: sync.OffsetsMs, Problems: sync.Problems,
 		NotCopied: concat(concat(listOf(missing.notices), sync.NotCopied), missing.unselected),
 	}
-	var stopped, waiting, stuck int
+	var stopped, waiting, stuck, denied int
 	for _, m := range l.mirrors {
 		described := l.mirrorStatus(v, m)
 		switch {
@@ -74,6 +84,10 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 				stopped++
 			} else if described.Problem != "" {
 				waiting++
+			}
+			if !v.all([]*mirror{m}, func(_ *mirror, _ int, own progress) bool { return !own.Denied }) {
+				described.Problem = cmp.Or(described.Problem, deniesWrite)
+				denied++
 			}
 		case m.ReadOnly() && l.m.nowMs() > inMs(m.StoppedMs, time.Minute):
 			stuck++
@@ -93,6 +107,7 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 	problem(l.State == operations.LinkPaused, "it is paused")
 	problem(stopped > 0, "copying has stopped in %s", english.Plural(stopped, "topic", ""))
 	problem(waiting > 0, "copying is interrupted in %s", english.Plural(waiting, "topic", ""))
+	problem(denied > 0, "the source denies the forwarded records of %s", english.Plural(denied, "topic", ""))
 	problem(stuck > 0, "the promotion of %s waits for replicas", english.Plural(stuck, "topic", ""))
 	problem(len(sync.Grown) > 0, "the source has records past the cut in %s", english.Plural(len(sync.Grown), "topic", ""))
 	problem(s.Ms > overdue.Milliseconds(), "it is more than %.0f minutes behind", overdue.Minutes())
@@ -103,6 +118,9 @@ func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
 	s := operations.MirrorStatus{
 		Topic: m.Name, State: m.State, Failover: m.Failover,
 		Compacted: m.compacted, PartitionCount: len(m.Partitions),
+	}
+	if m.forwards && m.copies() {
+		s.Forwarding = v.trafficOf(m)
 	}
 	cuts, histories := l.m.image().Cuts(m.Topic), l.m.image().MirrorHistories(m.Topic)
 	for i := range cmp.Or(len(cuts), len(m.Partitions)) {
@@ -134,6 +152,15 @@ func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
 		s.MirrorLag, s.Partitions = addLag(s.MirrorLag, p.MirrorLag), append(s.Partitions, p)
 	}
 	return s
+}
+
+func (v *view) trafficOf(m *mirror) *operations.MirrorTraffic {
+	sum := v.traffic[m.Name]
+	sum.QuietMs = math.MaxInt64
+	for i := range m.Partitions {
+		sum.QuietMs = min(sum.QuietMs, v.of(m, i).QuietMs)
+	}
+	return &sum
 }
 
 func addLag(a, b operations.MirrorLag) operations.MirrorLag {

@@ -84,7 +84,7 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 func (l *link) survey(c *catalog) (s survey) {
 	image, names := l.m.image(), slices.Sorted(maps.Keys(c.topics))
 	promoted := image.PromotedBy(&l.Link)
-	unmatched := slices.Concat(l.selects.topics, l.selects.notTopics, l.selects.skipDeleted)
+	unmatched := slices.Concat(l.selects.topics, l.selects.notTopics, l.selects.skipDeleted, l.selects.forward)
 	for _, name := range names {
 		unmatched = unmatched.without(name)
 		var m metadata.Mirror
@@ -122,7 +122,11 @@ func (l *link) survey(c *catalog) (s survey) {
 		s.notice("", "", "the link's user sees no topic at the source that matches "+re.String()+
 			": correct the pattern, or allow Read and DescribeConfigs on the topic")
 	}
-	if ignored := l.source.tuning.Ignored; len(ignored) > 0 {
+	ignored := l.source.tuning.Ignored
+	if l.source.tuning.MinBytes > l.minFetchBytes() {
+		ignored = append(slices.Clip(ignored), "fetch.min.bytes (producers wait for the fetch)")
+	}
+	if len(ignored) > 0 {
 		s.notice("", "", sentence(errors.New("settings of the link's file that have no effect: "+strings.Join(ignored, ", "))))
 	}
 	s.notice("", "", "users, quotas, open transactions, settings of groups, and whatever the source hides from the link's user")

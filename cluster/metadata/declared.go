@@ -32,6 +32,8 @@ const (
 	registryKey = "schema.registry"
 	// inDoubtKey is declared as 1 by the controller, for a broker that has no proof of a clean shutdown.
 	inDoubtKey = "in.doubt"
+	// forwardsKey is declared as 1 by all releases after 0.8.0.
+	forwardsKey = "link.forwards"
 	// defaultPrefix is followed by KEY=VALUE, because these values do not fit into a range.
 	defaultPrefix = "default."
 )
@@ -62,6 +64,15 @@ func DeclareCapabilities() []FeatureRange {
 		Declare("reports.log.ends", 2), Declare("drains", 1), Declare("takes.unsynced", 1), Declare("sends.time", 1),
 		Declare("knows.cuts", 1), Declare("move.rates", 1), Declare("write.caching", 1), Declare(LeaderRacksKey, 1),
 	}
+}
+
+// DeclareForwarding returns the feature range that declares that the broker obeys operations.LinkSettings.Forward.
+func DeclareForwarding() FeatureRange { return Declare(forwardsKey, 1) }
+
+// Forwards reports whether the broker has declared that.
+func (b *Broker) Forwards() bool {
+	_, ok := b.Declared(forwardsKey)
+	return ok
 }
 
 // DeclareHeartbeat returns the feature range that declares broker.heartbeat.interval.ms.

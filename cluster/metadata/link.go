@@ -287,4 +287,6 @@ type LinkChanged struct {
 	// Offset is a metadata offset that includes the change.
 	Offset  int64               `json:"offset"`
 	Refused []operations.Reason `json:"refused,omitzero"`
+	// Forwards means that the link has operations.LinkSettings.Forward, which a controller of 0.8.0 would drop.
+	Forwards bool `json:"forwards,omitempty"`
 }

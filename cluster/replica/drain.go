@@ -107,7 +107,7 @@ func (m *Manager) Undrained() (list []metadata.PartitionID) {
 		lacking := p.state.ELRIsUndrained(m.lease.Surrendered())
 		p.mu.Unlock()
 		if lacking {
-			list = append(list, p.id())
+			list = append(list, p.ID())
 		}
 	}
 	return list

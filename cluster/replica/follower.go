@@ -60,7 +60,7 @@ func (m *Manager) OutOfSpace() (followers []metadata.LogEnd) {
 	for r, epoch := range m.fetchers.OutOfSpace() {
 		p := r.(follower)
 		if assignment, l := p.assigned(); l.LeaderEpoch == epoch && slices.Contains(assignment.ISR, m.cfg.NodeID) {
-			followers = append(followers, metadata.LogEnd{PartitionID: p.id(), LeaderEpoch: epoch})
+			followers = append(followers, metadata.LogEnd{PartitionID: p.ID(), LeaderEpoch: epoch})
 		}
 	}
 	slices.SortFunc(followers, func(a, b metadata.LogEnd) int { return a.Compare(b.PartitionID) })

@@ -56,7 +56,7 @@ func (p *Partition) deserted() bool {
 
 // deposed reports whether metadata that this leader has not applied takes the partition from it.
 func (p *Partition) deposed() bool {
-	_, latest := p.m.cfg.Latest().Partition(p.id())
+	_, latest := p.m.cfg.Latest().Partition(p.ID())
 	return p.leadership.Load().IsLeader && (latest == nil || latest.Leader != p.m.cfg.NodeID)
 }
 

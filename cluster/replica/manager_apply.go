@@ -147,8 +147,8 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	if int(index) < len(s.RestoredEnds) {
 		l.RestoreTo = s.RestoredEnds[index]
 	}
-	if end := l.foreignEnd(); end > 0 {
-		p.log.SetForeignEnd(end)
+	if foreign := l.foreign(); foreign.End > 0 {
+		p.log.SetForeign(foreign)
 	}
 	if l.IsLeader {
 		m.setRestore(&l, p, s)

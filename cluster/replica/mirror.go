@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
+	"kserver/engine/producer"
 	"kserver/internal/planted"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -37,13 +38,13 @@ func (s *Settings) mirrored(index int32) Mirrored {
 	return Mirrored{}
 }
 
-// foreignEnd returns the offset below which a local producer may have the id of another cluster's. The bucket does not say
-// whether a topic has been a mirror, so that includes all restored records.
-func (l *Leadership) foreignEnd() int64 {
-	if l.Mirror.Cut == noCut || planted.Is(planted.MirrorKeepsProducers) {
-		return l.RestoreTo
+// foreign says where a local producer may have the id of another cluster's. The bucket does not say whether a topic has been a
+// mirror, so that includes all restored records. A promotion keeps the producers that the link has forwarded: they go on.
+func (l *Leadership) foreign() producer.Foreign {
+	if l.Mirror.Cut == noCut || l.Mirror.Cut < l.RestoreTo || planted.Is(planted.MirrorKeepsProducers) {
+		return producer.Foreign{End: l.RestoreTo}
 	}
-	return max(l.Mirror.Cut, l.RestoreTo)
+	return producer.Foreign{End: l.Mirror.Cut, KeepUnique: !planted.Is(planted.MirrorForgetsForwarded)}
 }
 
 // StartsWithinCopy reports whether the partition is a mirror, or was one and has deleted no record from after its cut.
@@ -58,7 +59,7 @@ func (m Mirrored) ReadOnly() bool { return metadata.Mirror{State: m.State}.ReadO
 var (
 	// ErrMirror and ErrPromoting refuse a write to a mirror. The second is retriable.
 	ErrMirror = protocol.Errorf(protocol.PolicyViolation,
-		"The topic is a read-only mirror of a cluster link. Write to the source cluster, or run kserver link promote.")
+		"The topic is a read-only mirror of a cluster link. Write to the source cluster, or see kserver link alter --forward.")
 	ErrPromoting = protocol.Errorf(protocol.NotEnoughReplicas, "The topic is a mirror that is being promoted. It will accept writes soon.")
 
 	errMirrorStopped = errors.New("the mirror has stopped copying")
@@ -73,6 +74,20 @@ func (m Mirrored) refusal() *protocol.Error {
 		return ErrMirror
 	}
 	return ErrPromoting
+}
+
+// Validate makes the checks of Append with allAcks, for a client's batch that a link is to forward.
+func (p *Partition) Validate(batch []byte, o engine.AppendOptions) (engine.AppendInfo, error) {
+	l, err := p.checkLeader(AnyEpoch)
+	switch {
+	case err != nil:
+		return engine.AppendInfo{}, err
+	case !l.enoughReplicas():
+		return engine.AppendInfo{}, p.notEnoughReplicas(l)
+	case p.mayBeReplaced(l):
+		return engine.AppendInfo{}, ErrMayBeReplaced
+	}
+	return p.log.Validate(batch, o)
 }
 
 // gapsAreTheSources reports whether this follower of a mirror has all that its leader can have compacted. Unlike other leaders,

@@ -38,7 +38,7 @@ func (m *Manager) SetMoves(image *metadata.MetadataImage) {
 
 func (p follower) MoveThrottle() *throttle.Throttle {
 	moves := p.m.moves.Load()
-	return cmp.Or(moves.throttles[moves.rates[p.id()]], &p.m.moving)
+	return cmp.Or(moves.throttles[moves.rates[p.ID()]], &p.m.moving)
 }
 
 // arriving reports whether this broker is copying a new replica of a partition.
@@ -46,7 +46,7 @@ func (m *Manager) arriving(p *Partition, to *metadata.Partition) bool {
 	if slices.Contains(to.ISR, m.cfg.NodeID) {
 		return false
 	}
-	_, noted := m.moves.Load().dirs[p.id()]
+	_, noted := m.moves.Load().dirs[p.ID()]
 	return noted || slices.Contains(to.Adding, m.cfg.NodeID)
 }
 

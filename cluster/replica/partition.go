@@ -94,7 +94,8 @@ func (p *Partition) TopicID() [16]byte {
 	return id
 }
 
-func (p *Partition) id() metadata.PartitionID {
+// ID identifies the partition in the metadata.
+func (p *Partition) ID() metadata.PartitionID {
 	return metadata.PartitionID{TopicID: p.TopicID(), Index: p.TopicPartition().Partition}
 }
 

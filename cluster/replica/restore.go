@@ -142,7 +142,7 @@ func (r *Restoration) BeginCopy() error {
 // unfinished, or an election may have passed over such records.
 func (r *Restoration) Lost(image *metadata.MetadataImage) bool {
 	recovered := r.epoch >= metadata.RecoveryEpochGap
-	return r.began.Replaced || r.log.Completeness().Partial() || recovered || image.UncleanSince(r.id(), -1)
+	return r.began.Replaced || r.log.Completeness().Partial() || recovered || image.UncleanSince(r.ID(), -1)
 }
 
 // Unused reports whether the partition is known never to have had a record, so that the bucket need not be asked. An empty

@@ -149,3 +149,8 @@ func (f *field) explain(id schema.ID) string {
 	}
 	return fmt.Sprintf("The %s's schema %s is not registered under the subject %s.", f.name, id, subject)
 }
+
+// Failed reports whether err says that a batch could not be validated, so that its producer will send it again. c may be nil.
+func (c *Check) Failed(err error) bool {
+	return c != nil && c.failed != nil && errors.Is(err, c.failed)
+}

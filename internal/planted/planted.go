@@ -95,6 +95,9 @@ const (
 	MirrorOffsetsEarly     // group offsets are copied only after the records that were written before them
 	MirrorMissesTombstones // a mirror stops if the source may have removed tombstones that it lacks
 	MirrorTrustsSource     // after an interruption, a mirror compares its last batch with the source's
+	MirrorAcksPastCut      // a forwarded batch is acknowledged only if the mirror has it
+	MirrorForgetsForwarded // a promoted topic knows the producers that were forwarded
+	MirrorAdmitsMembers    // members wait while their group is active at the source
 
 	// FirstStorage is the first bug of the storage engine. Lower values are cluster bugs.
 	FirstStorage

@@ -21,6 +21,8 @@ type LinkSettings struct {
 	Groups        []string `json:"groups,omitzero"`
 	ExcludeGroups []string `json:"exclude_groups,omitzero"`
 	ACLs          bool     `json:"acls,omitempty"`
+	// Forward selects the mirrors that accept records, and pass them to the source.
+	Forward []string `json:"forward,omitzero"`
 	// Rate limits the bytes per second that each broker reads from the source. 0 is no limit.
 	Rate int64 `json:"rate,omitempty"`
 	// ReplicationFactor and Configs apply to new mirrors. The default factor is the source's, as far as there
@@ -187,6 +189,16 @@ type MirrorLag struct {
 	ContactMs int64 `json:"contact_ms"`
 }
 
+// MirrorTraffic says how records reach the source of a mirror.
+type MirrorTraffic struct {
+	// Forwarded and Direct count the offsets that came through this cluster, and the others. Each broker counts from its start.
+	// A forwarded batch whose response was lost counts as direct.
+	Forwarded int64 `json:"forwarded_records"`
+	Direct    int64 `json:"direct_records"`
+	// QuietMs is for how long no partition is known to have had a direct record, or Unknown.
+	QuietMs int64 `json:"quiet_ms"`
+}
+
 // LinkStatus describes a link.
 type LinkStatus struct {
 	Name          string       `json:"name"`
@@ -214,7 +226,9 @@ type MirrorStatus struct {
 	Failover  bool `json:"failover,omitempty"`
 	Compacted bool `json:"compacted,omitempty"`
 	MirrorLag
-	PartitionCount int `json:"partition_count"`
+	// Forwarding is set while the mirror accepts records.
+	Forwarding     *MirrorTraffic `json:"forwarding,omitempty"`
+	PartitionCount int            `json:"partition_count"`
 	// Stopped, Unverified and Overtaken count such partitions. Problem is that of one partition, with its number.
 	Stopped    int               `json:"stopped,omitempty"`
 	Unverified int               `json:"unverified,omitempty"`

@@ -193,6 +193,9 @@ func (b Batch) MaxTimestamp() int64 { return b.int64(offMaxTimestamp) }
 // ProducerID returns the id of the idempotent producer, or NoProducerID.
 func (b Batch) ProducerID() int64 { return b.int64(offProducerID) }
 
+// FirstUniqueProducerID begins the producer ids that no two clusters share, because a cluster with a link jumps to a random one.
+const FirstUniqueProducerID = 1 << 60
+
 // HasProducerID reports whether an idempotent or transactional producer made
 // the batch.
 func (b Batch) HasProducerID() bool { return b.ProducerID() > NoProducerID }

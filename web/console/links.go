@@ -53,6 +53,7 @@ var mirrorColumns = []sorting[mirrorRow]{
 	{"state", column{Name: "State"}, func(a, b mirrorRow) int { return cmp.Compare(a.State, b.State) }},
 	{"time", column{Name: "Lag (time)", Number: true}, func(a, b mirrorRow) int { return cmp.Compare(a.Ms, b.Ms) }},
 	{"records", column{Name: "Lag (records)", Number: true}, func(a, b mirrorRow) int { return cmp.Compare(a.Records, b.Records) }},
+	{"", column{Name: "Forwarding"}, nil},
 	{"", column{Name: "Problem"}, nil},
 }
 

@@ -31,7 +31,7 @@ import (
 // unless the batch is compressed, so two records can share an offset. kserver rejects such a batch.
 //
 // v8 record errors (KIP-467) · v9 flexible · v10 leader hints (KIP-951) · v13 topic ids (KIP-516).
-// For transactions, see 00_produce_txn.go. For topics that validate schemas, see package schemacheck.
+// For transactions, see 00_produce_txn.go, and for mirrors 00_produce_forward.go. For topics that validate schemas, see package schemacheck.
 
 // adminClientID may write to internal topics, as in Kafka.
 const adminClientID = "__admin_client"
@@ -83,6 +83,7 @@ const (
 	stopUnverified            // the batch starts a transaction, which the coordinator must confirm
 	stopUnresolved            // the batch has schema ids that this broker must look up
 	stopLeadership            // this broker may be about to become the leader: the client's metadata may be newer
+	stopForwarded             // all else is appended, and a link must forward the batches for mirrors
 )
 
 // appendStop is the outcome of an attempt to append. The zero value means that the appends can
@@ -128,7 +129,9 @@ type delayedProduce struct {
 	schemas *schemacheck.Check
 	// appended lists the partitions that wait for acknowledgement.
 	appended []appended
-	leaders  []int32
+	// forwarded lists the batches for a link, until that has answered.
+	forwarded []forwarded
+	leaders   []int32
 	// group lets the appends share a commit round and a fetch by each follower.
 	group replica.AppendGroup
 	// txnDenied is set if the client is not authorized to use the request's transactional id.
@@ -260,6 +263,10 @@ func (d *delayedProduce) resume(stop appendStop) {
 	if stop.reason == stopLeadership && stop.partition.AwaitLead(d.retry) {
 		return
 	}
+	if stop.reason == stopForwarded {
+		d.forward()
+		return
+	}
 	if stop.reason == stopUnresolved {
 		d.schemas.Resolve(d.retry)
 		return
@@ -323,6 +330,7 @@ type appended struct {
 	topic     int // topic and index locate its entry in the response
 	index     int
 	info      engine.AppendInfo
+	atSource  bool // as in link.Outcome
 }
 
 // append appends to each partition and fills in the results known so far. It stops when an append
@@ -350,6 +358,9 @@ func (d *delayedProduce) append() appendStop {
 				return stop
 			}
 		}
+	}
+	if len(d.forwarded) > 0 {
+		return appendStop{reason: stopForwarded}
 	}
 	return appendStop{}
 }
@@ -391,7 +402,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		p.Log().NoteUnloadedAppend()
 		return appendStop{reason: stopWouldBlock}
 	}
-	where := position{i, j}
+	where, forwarded := position{i, j}, len(d.forwarded)
 	switch info, aerr := d.appendBatch(topic, p, err, where, rp.Records, limit); {
 	case errors.Is(aerr, engine.ErrCostly):
 		return tooCostly(rp.Records)
@@ -415,8 +426,8 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		part.BaseOffset, part.LogStartOffset, part.LogAppendTime = info.FirstOffset, info.LogStartOffset, info.LogAppendTime
 		d.highRatio = d.highRatio || info.Decompressed > produceLoopRatio*int64(len(rp.Records))
 		d.batches[i].Add(rp.Records, info.Recompressed)
-		if d.req.Acks != 0 {
-			d.appended = append(d.appended, appended{p, i, j, info})
+		if d.req.Acks != 0 && len(d.forwarded) == forwarded {
+			d.appended = append(d.appended, appended{p, i, j, info, false})
 		}
 	}
 	d.resp.Topics[i].Partitions = append(d.resp.Topics[i].Partitions, part)
@@ -514,15 +525,30 @@ func (d *delayedProduce) appendBatch(
 		}
 		d.schemas.SetTopic(topic.Name, topic.Schemas)
 		o.Inspector = d.schemas
-	} else if d.r.Client.schemaOrder.Empty() {
-		return d.group.Append(p, records, replica.AnyEpoch, req.Acks == -1, o)
 	}
-	var info engine.AppendInfo
-	key := schemacheck.Partition{Topic: topic.ID, Index: p.TopicPartition().Partition}
-	err := d.r.Client.schemaOrder.Append(key, p.Leadership().LeaderEpoch, records, d.schemas, func() (err error) {
-		info, err = d.group.Append(p, records, replica.AnyEpoch, req.Acks == -1, o)
-		return err
-	})
+	return d.appendInOrder(p, where, records, o)
+}
+
+// appendInOrder appends a batch, or prepares to forward it, unless it would overtake one that its producer must send again.
+func (d *delayedProduce) appendInOrder(p *replica.Partition, where position, records []byte, o engine.AppendOptions) (
+	info engine.AppendInfo, err error,
+) {
+	order, forwards := &d.r.Client.order, d.forwards(p)
+	switch {
+	case order.overtakes(p, records):
+		return info, errOvertakes
+	case forwards:
+		info, err = d.prepareForward(p, where, records, o)
+	default:
+		info, err = d.group.Append(p, records, replica.AnyEpoch, d.req.Acks == -1, o)
+	}
+	_, rejected := errors.AsType[*recordbatch.InvalidError](err)
+	switch {
+	case rejected || (err == nil && !forwards):
+		order.settle(p, records)
+	case err != nil && (d.schemas.Failed(err) || (forwards && protocol.CodeOf(err).Retriable())):
+		order.postpone(p, records)
+	}
 	return info, err
 }
 
@@ -593,7 +619,7 @@ func (d *delayedProduce) wait() {
 	for i := range d.appended {
 		a := &d.appended[i]
 		d.waits[i] = producePart{part: &d.resp.Topics[a.topic].Partitions[a.index]}
-		if already, err := a.partition.WaitAppended(a.info, d.req.Acks == -1, d, int32(i)); already || err != nil {
+		if already, err := a.partition.WaitAppended(a.info, d.req.Acks == -1 || a.atSource, d, int32(i)); already || err != nil {
 			d.Reached(int32(i), err)
 		}
 	}
@@ -666,6 +692,8 @@ func (d *delayedProduce) setWaitErrors() {
 		case w.err != nil:
 			topic, _ := d.b.Replicas.TopicByID(d.appended[i].partition.TopicID())
 			d.failPartition(w.part, topic, w.err)
+		case d.appended[i].pastCut():
+			d.failPartition(w.part, nil, errPastCut)
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package handlers
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol"
+)
 
 // JoinGroup (key 11), versions 0-9.
 //
@@ -16,5 +20,11 @@ func handle11JoinGroup(b *Broker, r *Request) {
 		return
 	}
 	r.Async()
-	b.Groups.JoinGroup(groupClient(r), req, func(resp *kmsg.JoinGroupResponse) { r.Reply(resp) })
+	client := groupClient(r)
+	refuse := func(code protocol.ErrorCode, _ *string) kmsg.Response {
+		return &kmsg.JoinGroupResponse{ErrorCode: int16(code), Generation: -1, Protocol: new("")}
+	}
+	r.whenAdmitted(b, req.Group, req.MemberID == "", refuse, func() {
+		b.Groups.JoinGroup(client, req, func(resp *kmsg.JoinGroupResponse) { r.Reply(resp) })
+	})
 }

@@ -1,6 +1,10 @@
 package handlers
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol"
+)
 
 // DescribeGroups (key 15), versions 0-6.
 //
@@ -15,5 +19,14 @@ func handle15DescribeGroups(b *Broker, r *Request) {
 	}
 	r.Client.groups.described()
 	r.Async()
-	b.Groups.DescribeGroups(req, func(resp *kmsg.DescribeGroupsResponse) { r.Reply(resp) })
+	b.Groups.DescribeGroups(req, func(resp *kmsg.DescribeGroupsResponse) {
+		b.Links.Waits(req.Groups, func(reasons []string) {
+			for i, why := range reasons {
+				if why != "" {
+					resp.Groups[i].UnknownTags.Set(protocol.TagMembersWait, []byte(why))
+				}
+			}
+			r.Reply(resp)
+		})
+	})
 }

@@ -18,11 +18,18 @@ func handle68ConsumerGroupHeartbeat(b *Broker, r *Request) {
 		return
 	}
 	if !b.enabled(r.Key) {
-		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-		resp.ErrorCode = int16(protocol.UnsupportedVersion)
-		r.Reply(resp)
+		r.Reply(consumerRefusal(protocol.UnsupportedVersion, nil))
 		return
 	}
 	r.Async()
-	b.Groups.ConsumerGroupHeartbeat(groupClient(r), req, func(resp *kmsg.ConsumerGroupHeartbeatResponse) { r.Reply(resp) })
+	client := groupClient(r)
+	r.whenAdmitted(b, req.Group, req.MemberEpoch == 0, consumerRefusal, func() {
+		b.Groups.ConsumerGroupHeartbeat(client, req, func(resp *kmsg.ConsumerGroupHeartbeatResponse) { r.Reply(resp) })
+	})
+}
+
+func consumerRefusal(code protocol.ErrorCode, message *string) kmsg.Response {
+	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+	resp.ErrorCode, resp.ErrorMessage = int16(code), message
+	return resp
 }

@@ -34,7 +34,10 @@ func handle88StreamsGroupHeartbeat(b *Broker, r *Request) {
 		}
 	}
 	r.Async()
-	b.Groups.StreamsGroupHeartbeat(groupClient(r), req, func(resp *kmsg.StreamsGroupHeartbeatResponse) { r.Reply(resp) })
+	client := groupClient(r)
+	r.whenAdmitted(b, req.Group, req.MemberEpoch == 0, streamsRefusal, func() {
+		b.Groups.StreamsGroupHeartbeat(client, req, func(resp *kmsg.StreamsGroupHeartbeatResponse) { r.Reply(resp) })
+	})
 }
 
 func streamsRefusal(code protocol.ErrorCode, message *string) kmsg.Response {

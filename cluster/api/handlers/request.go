@@ -12,7 +12,6 @@ import (
 
 	"kserver/cluster/api/login"
 	"kserver/cluster/api/usage"
-	"kserver/cluster/schemacheck"
 	"kserver/engine"
 	"kserver/protocol"
 )
@@ -92,8 +91,8 @@ type Client struct {
 	sentAway atomic.Bool
 	// highRatio is set if the last Produce request had a batch above produceLoopRatio. Loop only.
 	highRatio bool
-	// schemaOrder belongs to the Produce request that is appending.
-	schemaOrder schemacheck.Order
+	// order belongs to the Produce request that is appending.
+	order produceOrder
 }
 
 // Disconnected notifies the interested components that the client's connection has closed. Package

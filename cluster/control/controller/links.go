@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"maps"
 	"math"
@@ -12,6 +13,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/operations"
+	"kserver/protocol/recordbatch"
 	"kserver/security/acl"
 )
 
@@ -19,9 +21,8 @@ import (
 
 const (
 	maxLinks = 32
-	// producerIDGap is how far a new link raises the next producer id. A producer that keeps its id from the
-	// source, because only a name server has moved it here, then shares that id with no new producer.
-	producerIDGap = 1 << 40
+	// producerIDSpread is how far the next producer id may jump. It leaves room for about 2,000 links.
+	producerIDSpread = 1 << 51
 )
 
 var errLinkChanged = protocol.Errorf(protocol.InvalidUpdateVersion, "The link or its topics have changed meanwhile. Try again.")
@@ -36,7 +37,7 @@ func (c *Controller) changeLink(req *protocol.LinkNodesRequest, done func(*proto
 		fail(protocol.Errorf(protocol.InvalidRequest, "Invalid arguments: %v.", err))
 		return
 	}
-	var result metadata.LinkChanged
+	result := metadata.LinkChanged{Forwards: len(change.Link.Settings.Forward) > 0}
 	var refused *protocol.Error
 	c.execute(operations.LinkTimeout, func(image *metadata.MetadataImage) (records []metadata.Record) {
 		if records, result.Refused, refused = c.planLinkChange(image, &change); change.ValidateOnly {
@@ -66,9 +67,7 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 	case change.Write && reflect.DeepEqual(stored, next), change.Delete && !exists:
 		return nil, nil, nil
 	case l.Revision == 0 && change.Write:
-		if err = checkNewLink(image, l); image.NextProducerID < math.MaxInt64/2 {
-			records = metadata.ProducerIDsRestored(image.NextProducerID + producerIDGap*int64(1+l.ID[0]%64))
-		}
+		err = checkNewLink(image, l)
 	case !exists || stored.ID != l.ID || stored.Revision != l.Revision:
 		err = errLinkChanged
 	case change.Delete:
@@ -76,7 +75,8 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 		return records, nil, err
 	}
 	if err == nil && change.Write {
-		err = cmp.Or(c.checkLinkConfigs(l), checkLinkEnd(image, change))
+		records = planUniqueProducerIDs(image, l)
+		err = cmp.Or(c.checkLinkConfigs(l), checkLinkEnd(image, change), checkForwarding(image, l))
 	}
 	acls, aclErr := c.planLinkACLs(image, l, change.ACLs)
 	steps, stepErr := c.planMirrorSteps(image, l, change.Steps)
@@ -91,6 +91,28 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 		records = append(records, next.Record()) // last, because many notes may take several batches
 	}
 	return records, refused, nil
+}
+
+// planUniqueProducerIDs moves the next producer id to a random one of those that no other cluster has, so that a link can forward
+// this cluster's producers. Each new link moves it again, because the source may be a restored copy of this cluster.
+func planUniqueProducerIDs(image *metadata.MetadataImage, l *metadata.Link) []metadata.Record {
+	next := image.NextProducerID
+	if next >= math.MaxInt64/2-producerIDSpread || (next >= recordbatch.FirstUniqueProducerID && l.Revision > 0) {
+		return nil
+	}
+	jump := int64(binary.BigEndian.Uint64(l.ID[8:]) % producerIDSpread)
+	return metadata.ProducerIDsRestored(max(next, recordbatch.FirstUniqueProducerID) + 1 + jump)
+}
+
+func checkForwarding(image *metadata.MetadataImage, l *metadata.Link) *protocol.Error {
+	stored, _ := image.Link(l.Name)
+	begins := len(l.Settings.Forward) > 0 && len(stored.Settings.Forward) == 0
+	for _, b := range image.Brokers() {
+		if begins && !b.Forwards() {
+			return protocol.Errorf(protocol.UnsupportedVersion, "Broker %d runs a release that cannot forward. Upgrade all nodes first.", b.ID)
+		}
+	}
+	return nil
 }
 
 // needsSchemaGap reports whether a change creates a link, fails over, or ends it. A planned promotion of some topics counts only

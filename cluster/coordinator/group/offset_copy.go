@@ -93,7 +93,7 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 			mirroring = s.cfg.Mirroring(o.Topic)
 		}
 		old := s.offsets[from.Group].get(o.Topic, o.Partition)
-		if old != nil && (old.isOfOther(topic.ID) || !old.copied && old.commitMs < mirroring.SinceMs) {
+		if old != nil && old.predates(topic, mirroring) {
 			old = nil
 		}
 		if old != nil && from.IfAbsent {
@@ -172,4 +172,42 @@ func (c *Coordinator) Copies(partition int32, topics []string, done func([]Readi
 		slices.SortFunc(found, func(a, b Reading) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic)) })
 		done(found, protocol.None)
 	}, func(code protocol.ErrorCode) { done(nil, code) })
+}
+
+// Presence is what this cluster has of a group.
+type Presence struct {
+	Code    protocol.ErrorCode
+	Members bool
+	// Copied and Own hold the topics in which it has offsets from a link, and offsets that it has committed to the mirror.
+	Copied, Own map[string]bool
+}
+
+// Presence describes a group for a link. done is called once.
+func (c *Coordinator) Presence(id string, done func(Presence)) {
+	c.do(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
+		if g := s.groups[id]; g != nil && g.size() > 0 {
+			done(Presence{Members: true})
+			return
+		}
+		found := Presence{Copied: map[string]bool{}, Own: map[string]bool{}}
+		for name, partitions := range s.offsets[id] {
+			topic, _ := s.cfg.Topics.TopicByName(name)
+			mirroring := s.cfg.Mirroring(name)
+			for _, o := range partitions {
+				switch {
+				case o.predates(topic, mirroring):
+				case o.copied:
+					found.Copied[name] = true
+				default:
+					found.Own[name] = true
+				}
+			}
+		}
+		done(found)
+	}, func(code protocol.ErrorCode) { done(Presence{Code: code}) })
+}
+
+// predates reports whether an offset is from before its topic was a mirror.
+func (o *committedOffset) predates(topic TopicInfo, m Mirroring) bool {
+	return o.isOfOther(topic.ID) || (!o.copied && o.commitMs < m.SinceMs)
 }

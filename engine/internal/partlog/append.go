@@ -245,7 +245,7 @@ func (a *leaderAppend) checkProducers() (dup producer.Batch, found bool, err err
 				err = producers.CheckMarkerEpoch(batch, a.MarkerVersion)
 			}
 		case a.Origin == OriginClient:
-			producers.ForgetNow(l.tier.foreignEnd())
+			producers.ForgetNow(l.tier.foreign())
 			dup, found = producers.Duplicate(batch)
 			if found {
 				return dup, true, nil
@@ -261,4 +261,14 @@ func (a *leaderAppend) checkProducers() (dup producer.Batch, found bool, err err
 		}
 	}
 	return dup, false, nil
+}
+
+// Validate makes the checks of AppendAsLeader that need only a client's batch and the topic's settings. It leaves b as it is.
+func (l *Log) Validate(b []byte, o AppendOptions) (AppendInfo, error) {
+	var header [recordbatch.HeaderSize]byte
+	copy(header[:], b)
+	defer copy(b, header[:])
+	a := leaderAppend{AppendOptions: o, log: l, cfg: l.cfg.Load()}
+	v, err := a.validateRecords(b, l.env.NowMs())
+	return AppendInfo{Decompressed: v.Decompressed}, err
 }

@@ -80,7 +80,7 @@ func TestForeignProducersAreForgotten(t *testing.T) {
 					must(t, l.Load())
 				}
 				if i >= cut {
-					l.SetForeignEnd(cut)
+					l.SetForeign(producer.Foreign{End: cut})
 				}
 				step()
 			}
@@ -94,7 +94,7 @@ func TestLogThatEndsBelowItsCutForgetsOnce(t *testing.T) {
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
 	appendBatch(t, l, batchSpec{Records: 1, PID: 1})
-	l.SetForeignEnd(3)
+	l.SetForeign(producer.Foreign{End: 3})
 	for seq := range int32(4) {
 		b := batchSpec{Records: 1, PID: 1, Seq: seq}
 		if appendBatch(t, l, b).Duplicate || !appendBatch(t, l, b).Duplicate {

@@ -11,9 +11,9 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// SetForeignEnd says that the producer ids below offset may be another cluster's. A producer that has such an id here is a new one.
+// SetForeign says which producer ids in the log may be another cluster's. A producer that has such an id here is a new one.
 // It is not stored, and does not load the log.
-func (l *Log) SetForeignEnd(offset int64) { l.tier.ensure().foreignEnd.Store(offset) }
+func (l *Log) SetForeign(f producer.Foreign) { l.tier.ensure().foreign.Store(&f) }
 
 // Producers lists the producers known to the log, in no order.
 func (l *Log) Producers() []producer.Info {

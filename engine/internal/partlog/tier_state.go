@@ -31,8 +31,8 @@ type tierState struct {
 	beforeDeletion atomic.Pointer[func(int64)]
 	// sourceStart is the offset given to SetSourceStart.
 	sourceStart atomic.Int64
-	// foreignEnd is the offset given to SetForeignEnd.
-	foreignEnd atomic.Int64
+	// foreign is what SetForeign was given, or nil.
+	foreign atomic.Pointer[producer.Foreign]
 }
 
 // lazyTier allocates the tierState when the log gets a remote part, an upload, a pin or a source, to save memory.
@@ -87,10 +87,15 @@ func (t *lazyTier) lowerUploaded(end int64) {
 	}
 }
 
-func (t *lazyTier) foreignEnd() int64 { return t.get().foreignEnd.Load() }
+func (t *lazyTier) foreign() producer.Foreign {
+	if f := t.get().foreign.Load(); f != nil {
+		return *f
+	}
+	return producer.Foreign{}
+}
 
-// withoutForeign applies SetForeignEnd to a producer state of the log, before that judges an append or becomes a snapshot.
+// withoutForeign applies SetForeign to a producer state of the log, before that judges an append or becomes a snapshot.
 func (t *lazyTier) withoutForeign(p *producer.State) *producer.State {
-	p.ForgetBelow(t.foreignEnd())
+	p.ForgetBelow(t.foreign())
 	return p
 }

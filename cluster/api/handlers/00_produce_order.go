@@ -1,0 +1,74 @@
+package handlers
+
+import (
+	"math"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+)
+
+// produceOrder keeps the batches of an idempotent producer behind one that it must send again, because its schemas were unknown or
+// a link could not forward it. A log accepts any sequence from a producer that it does not know. The client would then take the
+// earlier batch for written, or write it after the later one.
+//
+// It serves one connection, and is not safe for concurrent use. It has at most one batch for each partition.
+type produceOrder map[metadata.PartitionID]sequenced
+
+// sequenced identifies a batch.
+type sequenced struct {
+	writer   sequenceWriter
+	sequence int32
+}
+
+// sequenceWriter includes the leader epoch, because another leader may get the batch.
+type sequenceWriter struct {
+	producerID    int64
+	producerEpoch int16
+	leaderEpoch   int32
+}
+
+var errOvertakes = protocol.Errorf(protocol.NotEnoughReplicas, "An earlier batch of this producer must be sent again first.")
+
+// identify returns false for records without a producer id.
+func identify(p *replica.Partition, records []byte) (metadata.PartitionID, sequenced, bool) {
+	b, _, err := recordbatch.Next(records)
+	if err != nil || !b.HasProducerID() {
+		return metadata.PartitionID{}, sequenced{}, false
+	}
+	writer := sequenceWriter{b.ProducerID(), b.ProducerEpoch(), p.Leadership().LeaderEpoch}
+	return p.ID(), sequenced{writer, b.BaseSequence()}, true
+}
+
+// overtakes reports whether records follow a batch that must be sent again.
+func (o *produceOrder) overtakes(p *replica.Partition, records []byte) bool {
+	if len(*o) == 0 {
+		return false
+	}
+	id, this, _ := identify(p, records)
+	first, waits := (*o)[id]
+	ahead := (this.sequence - first.sequence) & math.MaxInt32 // sequences wrap around
+	return waits && this.writer == first.writer && ahead > 0 && ahead <= math.MaxInt32/2
+}
+
+// postpone notes that the producer must send records again.
+func (o *produceOrder) postpone(p *replica.Partition, records []byte) {
+	if id, this, ok := identify(p, records); ok {
+		if *o == nil {
+			*o = produceOrder{}
+		}
+		(*o)[id] = this
+	}
+}
+
+// settle notes that records were written, or rejected for good.
+func (o *produceOrder) settle(p *replica.Partition, records []byte) {
+	if len(*o) == 0 {
+		return
+	}
+	id, this, ok := identify(p, records)
+	if first := (*o)[id]; ok && (this == first || this.writer != first.writer) {
+		delete(*o, id)
+	}
+}

@@ -1,0 +1,155 @@
+package link
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"kserver/protocol/operations"
+)
+
+// The rules by which applications move while they run (rules 11 to 13). They do no I/O, and testdata/forwarding has their scripts.
+//
+//	            hold                    the mirror stops             it is promoted
+//	sending <──────────> holding ────────────────────────> holding ────────────────> appending
+//	     release, or the hold expires
+//
+// Holding only makes a promotion quiet. No record depends on it, so it is not stored: wherever the mirror is cut, it has every batch
+// that was acknowledged, and knows the producers of those that were not.
+
+// verdict says what happens to a client's batch.
+type verdict int8
+
+const (
+	sendToSource verdict = iota
+	holdBatch
+	appendHere
+	refuseBatch
+)
+
+// traffic counts the offsets that the source's partitions of one topic have gained while this broker led their mirrors.
+type traffic struct{ forwarded, direct atomic.Int64 }
+
+// forwarding is the state of one partition in one leader epoch. It tells the offsets that this leader has sent to the source from
+// all others, whether their fetch or their acknowledgement arrives first.
+type forwarding struct {
+	*traffic
+	heldUntil time.Time
+	// end is the source's last known end. All offsets below counted have been classified.
+	end, counted int64
+	// quietSince is when the last direct offset was found, or the first end was seen. It is zero before that.
+	quietSince time.Time
+	// unanswered has, in ascending order, the value of end when each batch was sent that has no response yet.
+	unanswered []int64
+	// accepted has the offsets from counted on that the source has given to batches, in order.
+	accepted []offsetRange
+}
+
+// offsetRange is the offsets from first to next, exclusive.
+type offsetRange struct{ first, next int64 }
+
+// decide returns the verdict for a batch. current means that the mirror would get it back soon.
+func (f *forwarding) decide(state operations.MirrorState, current bool, now time.Time) verdict {
+	switch {
+	case state == operations.MirrorPromoted:
+		return appendHere
+	case state != operations.Mirroring || now.Before(f.heldUntil):
+		return holdBatch
+	case !current || f.quietSince.IsZero():
+		return refuseBatch
+	}
+	return sendToSource
+}
+
+// drained reports whether the source can get no further record from this leader, apart from those whose responses were lost.
+func (f *forwarding) drained(now time.Time) bool {
+	return now.Before(f.heldUntil) && len(f.unanswered) == 0
+}
+
+// send notes a batch, and returns the lowest offset that it can get, unless it is a duplicate.
+func (f *forwarding) send() (floor int64) {
+	f.unanswered = append(f.unanswered, f.end)
+	return f.end
+}
+
+// answered ends a send. got is empty unless the source has accepted the batch. If it has, but its response was lost, the
+// offsets count as direct: a promotion must not overlook a producer, and can be repeated.
+func (f *forwarding) answered(floor int64, got offsetRange, now time.Time) {
+	at := slices.Index(f.unanswered, floor)
+	f.unanswered = slices.Delete(f.unanswered, at, at+1)
+	at, duplicate := slices.BinarySearchFunc(f.accepted, got.first, func(r offsetRange, first int64) int { return cmp.Compare(r.first, first) })
+	if !duplicate && got.next > f.counted {
+		f.accepted = slices.Insert(f.accepted, at, got)
+	}
+	f.count(now)
+}
+
+// saw notes an end of the source.
+func (f *forwarding) saw(end int64, now time.Time) {
+	if f.quietSince.IsZero() {
+		f.counted, f.quietSince = end, now
+	}
+	f.end = max(f.end, end)
+	f.count(now)
+}
+
+// count classifies the offsets that no unanswered batch can have.
+func (f *forwarding) count(now time.Time) {
+	limit := f.end
+	if len(f.unanswered) > 0 {
+		limit = f.unanswered[0]
+	}
+	for f.counted < limit {
+		next := offsetRange{limit, limit}
+		if len(f.accepted) > 0 && f.accepted[0].first < limit {
+			next, f.accepted = f.accepted[0], f.accepted[1:]
+		}
+		if next.first > f.counted {
+			f.direct.Add(next.first - f.counted)
+			f.counted, f.quietSince = next.first, now
+		}
+		f.forwarded.Add(max(0, next.next-f.counted))
+		f.counted = max(f.counted, next.next)
+	}
+}
+
+// quietMs is operations.MirrorTraffic.QuietMs.
+func (f *forwarding) quietMs(now time.Time) int64 {
+	if f.quietSince.IsZero() {
+		return operations.Unknown
+	}
+	return max(0, now.Sub(f.quietSince).Milliseconds())
+}
+
+// groupState is what a broker knows about a group whose first member wants to join here.
+type groupState struct {
+	// expected means that the link has copied offsets of the group, or has just seen it at the source.
+	expected bool
+	// unknown means that the source has not said whether it has the group. atSource means that it has, with offsets in a mirror.
+	unknown, atSource bool
+	// active means that it has members there, and copied that this cluster has its last offsets.
+	active, copied bool
+}
+
+// The reasons for which members wait. They name no topic, because whoever may describe the group sees them.
+const (
+	waitsForMembers = "it still has members at the source"
+	waitsForOffsets = "its last offsets are not copied yet"
+	waitsForSource  = "the source cannot be asked whether it has members there"
+)
+
+// wait returns why the members must wait, or "". A group that was never seen at the source does not depend on it.
+func (g groupState) wait() string {
+	switch {
+	case g.unknown && g.expected:
+		return waitsForSource
+	case g.unknown || !g.atSource:
+		return ""
+	case g.active:
+		return waitsForMembers
+	case !g.copied:
+		return waitsForOffsets
+	}
+	return ""
+}

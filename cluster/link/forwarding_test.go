@@ -1,0 +1,86 @@
+package link
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"kserver/protocol/operations"
+)
+
+// TestForwardingScripts runs the scripts in testdata/forwarding. The flag -rewrite updates the expected output.
+//
+//	new                          a new leader
+//	saw end=N                    a fetch response with that high watermark
+//	batch name=A                 a client's batch; state=STATE is the mirror's, and with "lagging" it is not current
+//	answer name=A first=N next=N the source's response; without offsets, it was an error or was lost
+//	hold until=S                 a promotion's request
+//	join                         a new member, with a line of groupState's fields for each case
+//
+// Each command also takes now=S, in seconds.
+func TestForwardingScripts(t *testing.T) {
+	datadriven.Walk(t, "testdata/forwarding", func(t *testing.T, path string) {
+		var s forwardingScript
+		datadriven.RunTest(t, path, s.run)
+	})
+}
+
+type forwardingScript struct {
+	forwarding
+	floors  map[string]int64
+	seconds int64
+}
+
+func (s *forwardingScript) run(t *testing.T, d *datadriven.TestData) string {
+	var name string
+	var got offsetRange
+	var end, until int64
+	state := string(operations.Mirroring)
+	for key, value := range map[string]any{
+		"now": &s.seconds, "name": &name, "first": &got.first, "next": &got.next, "end": &end, "until": &until, "state": &state,
+	} {
+		d.MaybeScanArgs(t, key, value)
+	}
+	now := time.Unix(s.seconds, 0)
+	switch d.Cmd {
+	case "new":
+		*s = forwardingScript{forwarding: forwarding{traffic: new(traffic)}, floors: map[string]int64{}}
+		return ""
+	case "batch":
+		verdict := s.decide(operations.MirrorState(state), !d.HasArg("lagging"), now)
+		if verdict == sendToSource {
+			s.floors[name] = s.send()
+		}
+		return [...]string{sendToSource: "send", holdBatch: "hold", appendHere: "append here", refuseBatch: "refuse"}[verdict]
+	case "join":
+		return scriptJoins(d.Input)
+	case "saw":
+		s.saw(end, now)
+	case "answer":
+		s.answered(s.floors[name], got, now)
+	case "hold":
+		s.heldUntil = time.Unix(until, 0)
+	default:
+		d.Fatalf(t, "unknown command")
+	}
+	text := fmt.Sprintf("forwarded %d, direct %d, quiet for %d s", s.forwarded.Load(), s.direct.Load(), s.quietMs(now)/1000)
+	if s.drained(now) {
+		text += ", drained"
+	}
+	return text
+}
+
+func scriptJoins(cases string) (text string) {
+	for line := range strings.SplitSeq(cases, "\n") {
+		has := func(word string) bool { return strings.Contains(line, word) }
+		g := groupState{
+			expected: has("expected"), unknown: has("unknown"), atSource: has("at-source"), active: has("active"), copied: has("copied"),
+		}
+		text += line + ": " + cmp.Or(g.wait(), "joins") + "\n"
+	}
+	return text
+}

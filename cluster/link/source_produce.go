@@ -1,0 +1,181 @@
+package link
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/peer"
+	"kserver/engine"
+	"kserver/internal/serial"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+const (
+	// produceLanes is the number of connections over which a broker forwards to one of the source. Kafka works on one request of a
+	// connection at a time, and a request has one batch for each partition. Batches that find all lanes busy share a request.
+	produceLanes = 16
+	// produceBytes is the size from which a request takes no further batch.
+	produceBytes = 1 << 20
+	// deniedFor is how long a status reports that the source has denied a write.
+	deniedFor   = time.Minute
+	deniesWrite = "the source denies the link's user Write on the topic"
+)
+
+var (
+	errUnsent = notForwarded("the source is not reachable")
+	errDenied = notForwarded(deniesWrite)
+)
+
+// passedCodes are the errors that mean the same to a client as to the link. Any other is about the link's route or its user.
+var passedCodes = []protocol.ErrorCode{
+	protocol.CorruptMessage, protocol.MessageTooLarge, protocol.RecordListTooLarge, protocol.InvalidTimestamp, protocol.InvalidRecord,
+	protocol.UnsupportedForMessageFormat, protocol.UnsupportedCompressionType, protocol.PolicyViolation,
+	protocol.OutOfOrderSequenceNumber, protocol.InvalidProducerEpoch, protocol.UnknownProducerID,
+	protocol.NotEnoughReplicas, protocol.NotEnoughReplicasAfterAppend,
+}
+
+// outbox holds the batches for one broker of the source. They need no order: a client's connection has one request here at a time.
+type outbox struct {
+	queue []*Batch
+	lanes int
+	idle  []func(struct{}) // each wakes a lane
+}
+
+// enqueue sends a batch to the leader of its partition.
+func (l *link) enqueue(b *Batch) {
+	broker := b.led.route.broker
+	box := l.outboxes[broker]
+	if box == nil {
+		box = &outbox{}
+		l.outboxes[broker] = box
+	}
+	box.queue = append(box.queue, b)
+	if len(box.queue) == 1 { // otherwise a lane is about to take the queue, or all are busy
+		l.wakeLane(broker, box)
+	}
+}
+
+// wakeLane prefers the lane that was busy last, so that light traffic needs one connection.
+func (l *link) wakeLane(broker int32, box *outbox) {
+	switch last := len(box.idle) - 1; {
+	case last >= 0:
+		box.idle[last](struct{}{})
+		box.idle = box.idle[:last]
+	case box.lanes < produceLanes:
+		on := channel{broker, fmt.Sprint("produce-", box.lanes)}
+		box.lanes++
+		l.tasks.Go(func(t *serial.Task) { l.keepProducing(t, on, box) })
+	}
+}
+
+func (l *link) keepProducing(t *serial.Task, on channel, box *outbox) {
+	for {
+		t.Sleep(l.source.pause(on))
+		batches := box.take(l.m.now())
+		if len(box.queue) > 0 {
+			l.wakeLane(on.broker, box)
+		}
+		if len(batches) > 0 {
+			l.produce(t, on, batches)
+		} else {
+			serial.Await(t, func(wake func(struct{})) { box.idle = append(box.idle, wake) })
+		}
+	}
+}
+
+// take removes the batches for one request, and those whose clients have stopped waiting.
+func (box *outbox) take(now time.Time) (batches []*Batch) {
+	taken, bytes := map[operations.Partition]bool{}, 0
+	box.queue = slices.DeleteFunc(box.queue, func(b *Batch) bool {
+		switch {
+		case b.request == nil:
+			b.answered(failure(errForwardTimeout), now)
+		case taken[b.led.name()] || bytes >= produceBytes:
+			return false
+		default:
+			batches, bytes = append(batches, b), bytes+len(b.Records)
+			taken[b.led.name()] = true
+		}
+		return true
+	})
+	return batches
+}
+
+// produce sends one request, and never repeats it: only the producer knows whether that is safe.
+func (l *link) produce(t *serial.Task, on channel, batches []*Batch) {
+	r, err := l.source.exchange(t, on, produceRequest(batches), maxForwardTimeout, nil)
+	results := map[operations.Partition]*kmsg.ProduceResponseTopicPartition{}
+	if resp, ok := r.(*kmsg.ProduceResponse); ok {
+		for _, topic := range resp.Topics {
+			for i, p := range topic.Partitions {
+				results[operations.Partition{Topic: topic.Topic, Index: p.Partition}] = &topic.Partitions[i]
+			}
+		}
+	}
+	now := l.m.now()
+	for _, b := range batches {
+		outcome := failure(errForwardTimeout)
+		if result := results[b.led.name()]; result != nil {
+			outcome = b.outcomeOf(result)
+		} else if errors.Is(err, peer.ErrUnreachable) {
+			outcome = failure(errUnsent)
+		}
+		if outcome.Err == errDenied {
+			b.led.deniedUntil = now.Add(deniedFor)
+		}
+		b.answered(outcome, now)
+	}
+}
+
+// produceRequest asks for acks=all whatever the clients do, because a mirror gets only what its source has committed.
+func produceRequest(batches []*Batch) *kmsg.ProduceRequest {
+	req, at := kmsg.NewPtrProduceRequest(), map[string]int{}
+	req.Version, req.Acks, req.TimeoutMillis = req.MaxVersion(), -1, int32((maxForwardTimeout - refreshInterval).Milliseconds())
+	for _, b := range batches {
+		name := b.led.name()
+		if _, listed := at[name.Topic]; !listed {
+			at[name.Topic], req.Topics = len(req.Topics), append(req.Topics, kmsg.ProduceRequestTopic{Topic: name.Topic})
+		}
+		topic := &req.Topics[at[name.Topic]]
+		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: name.Index, Records: b.Records})
+	}
+	return req
+}
+
+func (b *Batch) outcomeOf(result *kmsg.ProduceResponseTopicPartition) Outcome {
+	// Only a duplicate can be older than its request. Any other such offset belongs to a different log than the mirror's.
+	plausible := result.BaseOffset < maxOffset && (result.BaseOffset >= b.floor || (result.BaseOffset >= 0 && b.Records.HasProducerID()))
+	switch code := protocol.ErrorCode(result.ErrorCode); {
+	case code == protocol.None && plausible:
+		return Outcome{AtSource: true, Info: engine.AppendInfo{
+			FirstOffset: result.BaseOffset, LastOffset: result.BaseOffset + int64(b.Records.LastOffsetDelta()),
+			LogAppendTime: result.LogAppendTime, LogStartOffset: result.LogStartOffset, LeaderEpoch: b.led.epoch,
+		}}
+	case code == protocol.TopicAuthorizationFailed || code == protocol.ClusterAuthorizationFailed:
+		return failure(errDenied)
+	case slices.Contains(passedCodes, code):
+		why := code.Message()
+		if result.ErrorMessage != nil {
+			why = sentence(errors.New(*result.ErrorMessage))
+		}
+		outcome := failure(protocol.Errorf(code, "The mirror's source responds: %s", why))
+		outcome.Info.LogStartOffset = result.LogStartOffset
+		return outcome
+	}
+	return failure(errForwardTimeout)
+}
+
+// answered ends a batch whose verdict was sendToSource.
+func (b *Batch) answered(outcome Outcome, now time.Time) {
+	var got offsetRange
+	if outcome.Err == nil {
+		got = offsetRange{outcome.Info.FirstOffset, outcome.Info.LastOffset + 1}
+	}
+	b.led.forwarding.answered(b.floor, got, now)
+	b.end(outcome)
+}

@@ -1,0 +1,310 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client/cli"
+	"kserver/cluster/configs"
+	"kserver/internal/testkit"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+)
+
+func userOf(t *testing.T, address string) user {
+	return user{t, []string{cli.EnvBootstrap + "=" + address}}
+}
+
+func clientOf(t *testing.T, address string, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(address))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	return cl
+}
+
+// keepWriting produces numbered values to orders until stop, which returns the offset of each.
+func keepWriting(t *testing.T, cl *kgo.Client, name string) (stop func() map[int64]string) {
+	var stopped atomic.Bool
+	var running sync.WaitGroup
+	acked := map[int64]string{}
+	running.Go(func() {
+		for i := 0; !stopped.Load(); i++ {
+			r := &kgo.Record{Topic: "orders", Value: fmt.Append(nil, name, i)}
+			if err := cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+				t.Errorf("%s: %v", r.Value, err)
+				return
+			}
+			acked[r.Offset] = string(r.Value)
+		}
+	})
+	stop = func() map[int64]string {
+		stopped.Store(true)
+		running.Wait()
+		return acked
+	}
+	t.Cleanup(func() { stop() })
+	return stop
+}
+
+func (u user) awaitEndAbove(offset int64) (end int64) {
+	u.t.Helper()
+	testkit.Slow.Eventually(u.t, "further records", func() error {
+		_, stdout, stderr := u.execute(words("consume orders --from -1 -e --columns offset")...)
+		if _, err := fmt.Sscan(stdout, &end); err != nil || end <= offset {
+			return errors.New(stdout + stderr)
+		}
+		return nil
+	})
+	return end
+}
+
+// The producers neither repeat a request nor get an error, so the promotion has held theirs.
+func TestPromotionUnderLoad(t *testing.T) {
+	t.Parallel()
+	source, address, _ := linkSource(t)
+	target := startBroker(t)
+	u := userOf(t, target)
+	u.run(exitOK, words("link create prod --topics .* --forward orders --source "+address)...)
+	u.awaitMirrored(6)
+	u.contains(exitFailed, "produce users -k k -v d", "read-only mirror")
+	u.run(exitOK, words("produce orders -v d")...)
+	u.prints("3\td\n", words("consume orders --from 3 -e --columns offset,value")...)
+	source.prints("3\td\n", words("consume orders --from 3 -e --columns offset,value")...)
+	u.awaitOutput(`"forwarded_records": 1,`, words("link status prod -o json")...)
+	u.contains(exitOK, "link status prod", "forward orders", "FORWARDED DIRECT", " ago 1 0 ")
+
+	stops := []func() map[int64]string{
+		keepWriting(t, clientOf(t, target, kgo.ProducerLinger(0)), "idempotent"),
+		keepWriting(t, clientOf(t, target, kgo.ProducerLinger(0), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())), "plain"),
+		keepWriting(t, clientOf(t, address), "direct"),
+	}
+	u.contains(exitFailed, "link promote prod", "topic orders: partition 0: the source still gets records directly")
+	stops[2]()
+	u.awaitOutput("2 topics promoted", words("link promote prod")...)
+	cut := source.awaitEndAbove(0)
+	u.awaitEndAbove(cut + 10)
+
+	want := map[int64]string{}
+	for _, stop := range stops {
+		for offset, value := range stop() {
+			want[offset] = value
+		}
+	}
+	var lines strings.Builder
+	for offset := range int64(len(want)) {
+		fmt.Fprintf(&lines, "%d\t%s\n", 4+offset, want[4+offset])
+	}
+	u.prints(lines.String(), words("consume orders --from 4 -e --columns offset,value")...)
+	if end := source.awaitEndAbove(0); end != cut {
+		t.Errorf("the source's last offset has moved from %d to %d", cut, end)
+	}
+}
+
+// sequenceOf sends single batches of one idempotent producer over one connection.
+type sequenceOf struct {
+	t  *testing.T
+	cl *kgo.Client
+	id int64
+}
+
+func newSequence(t *testing.T, address string) sequenceOf {
+	cl := clientOf(t, address)
+	id, _, err := cl.ProducerID(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sequenceOf{t, cl, id}
+}
+
+func (s sequenceOf) send(sequence int32) (protocol.ErrorCode, int64, string) {
+	s.t.Helper()
+	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: s.id, BaseSequence: sequence}})
+	b.Append(1000, nil, fmt.Append(nil, sequence))
+	batch, err := b.Build()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	req := kmsg.NewPtrProduceRequest()
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: "orders", TopicID: s.topicID(), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
+	}}
+	resp, err := req.RequestWith(s.t.Context(), s.cl.SeedBrokers()[0])
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	p := resp.Topics[0].Partitions[0]
+	if p.ErrorMessage == nil {
+		return protocol.ErrorCode(p.ErrorCode), p.BaseOffset, ""
+	}
+	return protocol.ErrorCode(p.ErrorCode), p.BaseOffset, *p.ErrorMessage
+}
+
+func (s sequenceOf) topicID() [16]byte {
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}).RequestWith(s.t.Context(), s.cl)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return resp.Topics[0].TopicID
+}
+
+func (s sequenceOf) refused(sequence int32, want protocol.ErrorCode, why string) {
+	s.t.Helper()
+	if code, _, message := s.send(sequence); code != want || !strings.Contains(message, why) {
+		s.t.Fatalf("sequence %d: %s: %s, want %s and %q", sequence, code, message, want, why)
+	}
+}
+
+func (s sequenceOf) storedAt(sequence int32, want int64) {
+	s.t.Helper()
+	testkit.Slow.Eventually(s.t, "an acknowledgement", func() error {
+		code, offset, message := s.send(sequence)
+		if code == protocol.None && offset != want {
+			s.t.Fatalf("sequence %d has offset %d, want %d", sequence, offset, want)
+		} else if code != protocol.None {
+			return errors.New(message)
+		}
+		return nil
+	})
+}
+
+func TestForwardedSequences(t *testing.T) {
+	t.Parallel()
+	_, address, stop := linkSource(t)
+	target := startBroker(t)
+	u, older := userOf(t, target), newSequence(t, target)
+	u.run(exitOK, words("link create prod --topics orders --forward .* --source "+address)...)
+	u.awaitMirrored(3)
+	older.refused(0, protocol.PolicyViolation, "Restart the producer")
+
+	s := newSequence(t, target)
+	u.run(exitOK, words("link pause prod")...)
+	s.refused(0, protocol.NotEnoughReplicas, "does not copy")
+	u.run(exitOK, words("link resume prod")...)
+	u.run(exitOK, words("produce orders -v d")...)
+	s.refused(1, protocol.NotEnoughReplicas, "must be sent again first") // the source would take any first sequence
+	s.storedAt(0, 4)
+	s.storedAt(1, 5)
+	s.storedAt(0, 4)
+	s.refused(3, protocol.OutOfOrderSequenceNumber, "source responds")
+
+	transactor := clientOf(t, target, kgo.TransactionalID("t"))
+	err := errors.Join(transactor.BeginTransaction(), transactor.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	if !errors.Is(err, kerr.PolicyViolation) {
+		t.Errorf("a transaction: %v", err)
+	}
+
+	stop()
+	u.awaitOutput("interrupted", words("link status prod")...)
+	s.refused(2, protocol.NotEnoughReplicas, "cannot forward")
+	u.contains(exitOK, "link failover prod", "no acknowledged one is missing")
+	s.storedAt(1, 5)
+	s.storedAt(2, 6)
+}
+
+func TestForwardingNeedsWriteAndNoLoop(t *testing.T) {
+	t.Parallel()
+	source, ann := adminAndAnn(t)
+	_, home, _ := strings.Cut(ann.environ[0], "=")
+	middle := startBroker(t, configs.FlagSetting("cluster.link.config.dir", filepath.Join(home, ".config/kserver/profiles")))
+	u := userOf(t, middle)
+	source.run(exitOK, words("produce orders -v a")...)
+	source.run(exitOK, words("acl add --user ann --group * describe")...)
+	source.run(exitOK, words("acl add --user ann --topic orders read describe_configs")...)
+	const create = "link create prod --source-config ann.properties --topics orders --forward orders"
+	u.contains(exitFailed, create+" --dry-run", "topic orders: the source denies the link's user Write")
+	source.run(exitOK, words("acl add --user ann --topic orders write")...)
+	u.run(exitOK, words(create)...)
+	u.awaitMirrored(1)
+	s := newSequence(t, middle)
+	s.storedAt(0, 1)
+
+	source.run(exitOK, words("acl remove --user ann --topic orders write")...)
+	s.refused(1, protocol.NotEnoughReplicas, "denies the link's user Write")
+	u.contains(exitOK, "link status prod", "the source denies the forwarded records of 1 topic")
+
+	third := userOf(t, startBroker(t))
+	third.contains(exitFailed, "link create next --topics orders --forward .* --source "+middle, "topic orders: it is a mirror at the source too")
+}
+
+// member consumes orders in the group billing, and passes on the offsets that it reads.
+func member(t *testing.T, address string, options ...kgo.Opt) (_ *kgo.Client, offsets <-chan int64) {
+	cl := clientOf(t, address, append(options, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())...)
+	read := make(chan int64, 100)
+	go func() {
+		for t.Context().Err() == nil {
+			fetches := cl.PollFetches(t.Context())
+			if fetches.IsClientClosed() {
+				return
+			}
+			fetches.EachRecord(func(r *kgo.Record) { read <- r.Offset })
+		}
+	}()
+	return cl, read
+}
+
+func expectOffsets(t *testing.T, offsets <-chan int64, want ...int64) {
+	t.Helper()
+	for _, offset := range want {
+		testkit.Slow.Eventually(t, "a record", func() error {
+			if len(offsets) == 0 {
+				return errors.New("none was read")
+			}
+			return nil
+		})
+		if got := <-offsets; got != offset {
+			t.Fatalf("a member reads offset %d, want %d", got, offset)
+		}
+	}
+}
+
+func TestGroupFollows(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}, "failover": nil} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source, address, stop := linkSource(t)
+			old, readThere := member(t, address, options...)
+			commit := func(want ...int64) {
+				expectOffsets(t, readThere, want...)
+				if err := old.CommitUncommittedOffsets(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			commit(0, 1, 2)
+			target := startBroker(t)
+			u := userOf(t, target)
+			u.run(exitOK, words("link create prod --topics orders --source "+address)...)
+			_, readHere := member(t, target, options...)
+			u.awaitOutput("members wait for link prod: it still has members at the source", words("group describe billing")...)
+			u.prints("a\n", words("consume orders --group trial -n 1")...)
+
+			source.run(exitOK, words("produce orders -v d")...)
+			if name == "failover" {
+				u.awaitMirrored(4)
+				stop()
+				u.awaitOutput("the source cannot be asked", words("group describe billing")...)
+				u.prints("a\n", words("consume orders --group second-trial -n 1")...)
+				u.run(exitOK, words("link failover prod")...)
+				expectOffsets(t, readHere, 3)
+				return
+			}
+			commit(3)
+			old.Close()
+			source.run(exitOK, words("produce orders -v e")...)
+			expectOffsets(t, readHere, 4)
+			u.contains(exitOK, "group describe billing", "type "+name, "members 1")
+		})
+	}
+}
