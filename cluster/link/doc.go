@@ -1,6 +1,9 @@
-// Package link follows another Kafka cluster, the source, as an ordinary client that only reads. It keeps the source's
-// records at the source's offsets in local topics, the mirrors, together with group offsets, topic settings and ACLs.
+// Package link follows another Kafka cluster, the source, as an ordinary client. It keeps the source's records at the
+// source's offsets in local topics, the mirrors, together with group offsets, topic settings and ACLs. It writes to the source only
+// what it is asked to forward.
 //
+//	   ┌────── outbox <── forwarding <── a client's batch
+//	   v
 //	source ──> fetcher ──> cursor ──> replica.Mirror ──> followers     on the leader of each partition
 //	   │                      │ progress
 //	   └─────────────────> coordinator ──> controller                  on the active broker with the lowest id
@@ -28,24 +31,29 @@
 //  8. A schema id never gets a second meaning: the source's schemas are mirrored or named, and new ids avoid the source's.
 //  9. A repeated EndTxn is confirmed only if the source has completed that commit, and a planned promotion has taken all its topics.
 //  10. A mirror is at least as durable as its source, unless the operator chooses otherwise. What differs is named.
+//  11. A batch is forwarded only while its mirror is current, is sent once, and is acknowledged only when the mirror has committed it.
+//  12. A forwarded producer has an id that no other cluster gives out, so the source and the promoted topic both know its retries.
+//  13. A group gets its first member here only when it has none at the source, and its last offsets are copied. One that the
+//     source was never seen to have does not wait for a source that is lost.
 //
 // cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, holdup.go rule 5, topics.go, acls.go and leftovers.go rule 6,
-// omissions.go rule 7, schemas.go rule 8, commits.go rule 9, and topic_settings.go rule 10.
+// omissions.go rule 7, schemas.go rule 8, commits.go rule 9, topic_settings.go rule 10, and forwarding.go
+// rules 11 to 13, which forwarder.go and members.go carry out.
 //
 // # Promotion
 //
 //	mirroring ──> stopping ──> sealing ──> promoted
 //
-// A planned promotion proves that nothing would be lost, and takes the first step (promote.go). A failover just takes it. The
-// coordinator takes each further step when all leaders report their logs as settled (supervise.go). Sealing aborts the open
-// transactions, and takes no other offset. Every replica then forgets the producers below the cut, because a local producer may
-// have the id of one of them (engine.Log.SetForeignEnd).
+// A planned promotion proves that nothing would be lost, and takes the first step (promote.go). It holds the forwarding
+// just before that (promote_hold.go). A failover just takes the step. The coordinator takes each further step when all leaders report
+// their logs as settled (supervise.go). Sealing aborts the open transactions, and takes no other offset. Every replica then forgets
+// the producers below the cut whose ids a local producer may have too (engine.Log.SetForeign).
 //
 // Batches get the local leader epoch, which is outside their checksum. Local epochs begin far above the source's, so
 // a lower one in a client's request is known to be the source's (replica.Mirrored).
 //
 // # Concurrency
 //
-// One executor owns all state, and runs the work as serial.Tasks. It never waits for a log. Records do not pass through it:
-// the connection that has read a fetch response appends them, while its fetcher waits. Without a link, nothing runs.
+// One executor owns all state, and runs the work as serial.Tasks. It never waits for a log. Fetched records do not pass
+// through it: the connection that has read them appends them, while its fetcher waits. Without a link, nothing runs.
 package link

@@ -126,8 +126,8 @@ func (f *forwarding) quietMs(now time.Time) int64 {
 type groupState struct {
 	// expected means that the link has copied offsets of the group, or has just seen it at the source.
 	expected bool
-	// unknown means that the source has not said whether it has the group. atSource means that it has, with offsets in a mirror.
-	unknown, atSource bool
+	// answered means that its coordinator at the source has responded, and atSource that it may read a mirrored topic.
+	answered, atSource bool
 	// active means that it has members there, and copied that this cluster has its last offsets.
 	active, copied bool
 }
@@ -142,9 +142,9 @@ const (
 // wait returns why the members must wait, or "". A group that was never seen at the source does not depend on it.
 func (g groupState) wait() string {
 	switch {
-	case g.unknown && g.expected:
+	case !g.answered && g.expected:
 		return waitsForSource
-	case g.unknown || !g.atSource:
+	case !g.atSource:
 		return ""
 	case g.active:
 		return waitsForMembers

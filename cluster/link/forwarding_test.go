@@ -78,7 +78,7 @@ func scriptJoins(cases string) (text string) {
 	for line := range strings.SplitSeq(cases, "\n") {
 		has := func(word string) bool { return strings.Contains(line, word) }
 		g := groupState{
-			expected: has("expected"), unknown: has("unknown"), atSource: has("at-source"), active: has("active"), copied: has("copied"),
+			expected: has("expected"), answered: !has("unknown"), atSource: has("at-source"), active: has("active"), copied: has("copied"),
 		}
 		text += line + ": " + cmp.Or(g.wait(), "joins") + "\n"
 	}

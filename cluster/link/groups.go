@@ -24,6 +24,8 @@ type snapshot struct {
 	readMs  int64
 	mirrors map[string]*mirror
 	groups  []*sourceGroup // only those with offsets
+	// beginners holds the consumer groups that have no offset yet, and so may read any topic.
+	beginners []*sourceGroup
 	// awaited holds the topics that may have the output of those groups. ends covers them and the mirrors.
 	awaited []*mirror
 	ends    offsets
@@ -113,6 +115,8 @@ func (l *link) readOffsets(t *serial.Task, mirrors []*mirror, stable bool, only 
 			s.fault("", g.name, g.fault)
 		case len(g.offsets) > 0:
 			s.groups = append(s.groups, g)
+		case g.consumes && !g.committed:
+			s.beginners = append(s.beginners, g)
 		}
 	}
 	return s, nil

@@ -89,27 +89,35 @@ func (l *link) reportAbsences(t *serial.Task, s *snapshot, period time.Duration)
 	}
 }
 
-// confirmAbsent returns the leftovers of which the group's coordinator at the source says that it has no offset. A list of groups
-// is no evidence: it silently lacks the groups that are hidden, are moving, or have no coordinator. A request for the offsets of
-// such a group fails on every broker.
-func (l *link) confirmAbsent(t *serial.Task, s *snapshot, leftovers []group.Reading) []group.Reading {
-	unanswered, shown := map[string]bool{}, map[group.Reading]bool{}
-	for _, r := range leftovers {
-		unanswered[r.Group] = true
-	}
-	for _, id := range l.source.brokerIDs() {
-		_ = serial.Each(t, groupsAtOnce, slices.Sorted(maps.Keys(unanswered)), func(t *serial.Task, name string) error {
+// askEveryBroker returns the offsets of the groups whose coordinators at the source respond. A list of groups is no evidence of an
+// absence: it silently lacks the groups that are hidden, are moving, or have no coordinator. A request for the offsets of such a
+// group fails on every broker.
+func (s *source) askEveryBroker(t *serial.Task, names []string, mirrors map[string]*mirror) map[string][]group.CopiedOffset {
+	answers := map[string][]group.CopiedOffset{}
+	for _, id := range s.brokerIDs() {
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			_, answered := answers[name]
+			return answered
+		})
+		_ = serial.Each(t, groupsAtOnce, names, func(t *serial.Task, name string) error {
 			g := &sourceGroup{name: name, broker: id}
-			_, err := l.source.readOffsets(t, g, s.mirrors, false)
+			_, err := s.readOffsets(t, g, mirrors, false)
 			if err == nil && g.fault == nil {
-				delete(unanswered, name)
-				for _, o := range g.offsets {
-					shown[group.Reading{Group: name, Topic: o.Topic}] = true
-				}
+				answers[name] = g.offsets
 			}
 			return err
 		})
 	}
+	return answers
+}
+
+// confirmAbsent returns the leftovers of which the group's coordinator at the source says that it has no offset.
+func (l *link) confirmAbsent(t *serial.Task, s *snapshot, leftovers []group.Reading) []group.Reading {
+	var names []string
+	for _, r := range leftovers {
+		names = append(names, r.Group)
+	}
+	answers := l.source.askEveryBroker(t, slices.Compact(slices.Sorted(slices.Values(names))), s.mirrors)
 	// The offsets of a group silently lack the hidden topics, so a topic must be visible after they were read.
 	c, err := l.source.catalog(t, slices.Sorted(maps.Keys(s.mirrors)), false)
 	if err != nil {
@@ -117,7 +125,8 @@ func (l *link) confirmAbsent(t *serial.Task, s *snapshot, leftovers []group.Read
 	}
 	return slices.DeleteFunc(slices.Clone(leftovers), func(r group.Reading) bool {
 		_, err := c.topic(r.Topic, s.mirrors[r.Topic].SourceID)
-		return err != nil || unanswered[r.Group] || shown[r]
+		offsets, answered := answers[r.Group]
+		return err != nil || !answered || slices.ContainsFunc(offsets, func(o group.CopiedOffset) bool { return o.Topic == r.Topic })
 	})
 }
 

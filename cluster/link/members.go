@@ -68,7 +68,7 @@ func (m *Manager) admit(t *serial.Task, name string) *protocol.Error {
 		if here.Members || mirrored(here.Own) { // it has moved
 			continue
 		}
-		state := serial.Within(t, joinTimeout, groupState{unknown: true}, func(done func(groupState)) { l.askAbout(name, done) })
+		state := serial.Within(t, joinTimeout, groupState{}, func(done func(groupState)) { l.askAbout(name, done) })
 		state.expected = mirrored(here.Copied) || l.joins.waiting[name] != nil
 		why := state.wait()
 		if l.noteWait(name, why); why != "" {
@@ -119,7 +119,7 @@ func (m *Manager) Waits(groups []string, done func(reasons []string)) {
 // askAbout calls done after the next round, if the link can read its source.
 func (l *link) askAbout(name string, done func(groupState)) {
 	if l.State != operations.LinkActive {
-		done(groupState{unknown: true})
+		done(groupState{})
 		return
 	}
 	l.joins.asked[name] = append(l.joins.asked[name], done)
@@ -138,7 +138,7 @@ func (l *link) keepAsking(t *serial.Task) {
 		states := l.followGroups(t, names)
 		for _, name := range names {
 			for _, done := range asked[name] {
-				done(states(name))
+				done(states[name])
 			}
 		}
 		t.Sleep(min(max(minJoinInterval, l.m.now().Sub(began)), joinTimeout/2))
@@ -146,36 +146,36 @@ func (l *link) keepAsking(t *serial.Task) {
 	l.joins.running = false
 }
 
-// followGroups reads the sorted groups at the source, and copies the offsets of those that are empty there.
-func (l *link) followGroups(t *serial.Task, names []string) func(name string) groupState {
-	_, err := l.source.catalog(t, []string{}, false) // a broker that leads no mirror knows no broker of the source
-	var s *snapshot
-	if err == nil {
-		s, err = l.readOffsets(t, l.mirrorsIn(operations.Mirroring), true, names)
+// followGroups reads the sorted groups at the source, and copies the offsets of those that are empty there. The result lacks the
+// groups about which it has learned nothing.
+func (l *link) followGroups(t *serial.Task, names []string) map[string]groupState {
+	if _, err := l.source.catalog(t, []string{}, false); err != nil { // a broker that leads no mirror knows no broker of the source
+		return nil
 	}
+	s, err := l.readOffsets(t, l.mirrorsIn(operations.Mirroring), true, names)
 	if err != nil {
-		return func(string) groupState { return groupState{unknown: true} }
+		return nil
 	}
 	states := map[string]groupState{}
+	for _, g := range s.beginners {
+		states[g.name] = groupState{answered: true, atSource: true, active: l.source.hasMembers(t, g), copied: true}
+	}
 	s.groups = slices.DeleteFunc(s.groups, func(g *sourceGroup) bool {
-		states[g.name] = groupState{atSource: true, active: l.source.hasMembers(t, g)}
+		states[g.name] = groupState{answered: true, atSource: true, active: l.source.hasMembers(t, g)}
 		return states[g.name].active
 	})
 	for _, name := range l.copyLastOffsets(t, s) {
-		states[name] = groupState{atSource: true, copied: true}
+		states[name] = groupState{answered: true, atSource: true, copied: true}
 	}
-	return func(name string) groupState {
-		state, found := states[name]
-		if s.hasFault(name) {
-			return groupState{atSource: true, active: state.active}
-		}
-		state.unknown = !found && s.hasFault("")
-		return state
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return states[name].answered })
+	for name, offsets := range l.source.askEveryBroker(t, others, s.mirrors) {
+		states[name] = groupState{answered: true, atSource: len(offsets) > 0}
 	}
+	return states
 }
 
-// copyLastOffsets returns the groups of a snapshot whose offsets rule 5 has allowed it to send. The snapshot gets any faults.
-func (l *link) copyLastOffsets(t *serial.Task, s *snapshot) (sent []string) {
+// copyLastOffsets returns the groups of a snapshot whose offsets it has stored here, as rule 5 allows.
+func (l *link) copyLastOffsets(t *serial.Task, s *snapshot) (stored []string) {
 	if len(s.groups) == 0 || l.readEnds(t, s) != nil {
 		return nil
 	}
@@ -201,12 +201,9 @@ func (l *link) copyLastOffsets(t *serial.Task, s *snapshot) (sent []string) {
 		return nil
 	}
 	for _, g := range s.groups {
-		sent = append(sent, g.name)
+		if !slices.ContainsFunc(s.faults, func(r operations.Reason) bool { return r.Group == g.name }) {
+			stored = append(stored, g.name)
+		}
 	}
-	return sent
-}
-
-// hasFault reports whether the snapshot is incomplete for a group or, with "", may lack any.
-func (s *snapshot) hasFault(name string) bool {
-	return slices.ContainsFunc(s.faults, func(r operations.Reason) bool { return r.Group == name })
+	return stored
 }

@@ -37,6 +37,8 @@ type sourceGroup struct {
 	broker int32  // its coordinator
 	state  string // "" before Kafka 2.6
 	share  bool
+	// consumes tells consumers from other users of groups, such as Kafka Connect. committed means that it has an offset in any topic.
+	consumes, committed bool
 	// offsets is sorted by topic and partition.
 	offsets []group.CopiedOffset
 	// fault says why the offsets are unknown.
@@ -68,7 +70,10 @@ func (s *source) groups(t *serial.Task, selects selection, o *omissions, down ma
 			if bytes += entryBytes + len(g.Group) + len(g.GroupState); bytes > maxGroupBytes {
 				return nil, errManyGroups
 			}
-			groups = append(groups, &sourceGroup{name: g.Group, broker: id, state: g.GroupState, share: g.ProtocolType == "share"})
+			groups = append(groups, &sourceGroup{
+				name: g.Group, broker: id, state: g.GroupState,
+				share: g.ProtocolType == "share", consumes: g.ProtocolType == "consumer" || g.ProtocolType == "streams",
+			})
 		}
 	}
 	for _, re := range unmatched {
@@ -112,6 +117,7 @@ func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*
 	}
 	resp := r.(*kmsg.OffsetFetchResponse)
 	code := resp.ErrorCode
+	g.committed = len(resp.Topics) > 0
 	for _, topic := range resp.Topics {
 		for i := 0; i < len(topic.Partitions) && topics[topic.Topic] != nil; i++ {
 			p := &topic.Partitions[i]

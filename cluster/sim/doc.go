@@ -102,6 +102,8 @@
 //     says that it has stopped, and it stops only with a cause. No deleted key survives in it.
 //   - A copied group offset is never ahead of the records that were written before it, and never replaces
 //     a local commit. A consumer that validates a leader epoch of the source keeps its position.
+//   - Producers that are forwarded go on through the promotion or failover, and their acknowledged records are present once and
+//     in order. A group gets no member here while it has one at the source (link_rolling.go).
 //   - Each promotion completes, cuts exactly at the mirror's end, and leaves no transaction open. A planned
 //     one loses no record and no group offset.
 //   - Afterwards new producers work, even with the id and sequence number of a copied batch, and also after

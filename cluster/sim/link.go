@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/peer"
 	"kserver/protocol"
 	"kserver/protocol/operations"
+	"kserver/protocol/recordbatch"
 )
 
 const (
@@ -35,7 +36,8 @@ type clusterLink struct {
 	// quiet is set when the source's clients stop.
 	quiet bool
 	// crash, unless it is nil, waits for txnTopic to reach the state plan.CrashIn.
-	crash func()
+	crash   func()
+	rolling rolling
 	linkChecks
 }
 
@@ -77,6 +79,9 @@ func (w *world) liveLinked() {
 	source, target := w.drawSite(l.plan.Incident == lostRecords), w.drawSite(false)
 	if !returns && l.plan.Incident != longOutage && w.chance(0.4) { // a failback and the life of tombstones depend on the clocks
 		target.Skews = []time.Duration{10 * time.Second, -10 * time.Second}
+	}
+	if !returns && w.chance(0.7) { // a forwarded batch past the cut would prevent the failback
+		l.settings.Forward = []string{topicName}
 	}
 	l.source.begin(source)
 	l.target.begin(target)
@@ -299,10 +304,11 @@ func (l *clusterLink) unpromoted() string {
 	return ""
 }
 
-// impersonate starts a producer whose first batch has the producer id and sequence number of the last copied one.
+// impersonate starts a producer whose first batch has the producer id and sequence number of the last copied one
+// whose id another cluster can give out too.
 func (l *clusterLink) impersonate(to partition) {
 	for _, b := range slices.Backward(l.mirrorOf(to).copied()) {
-		if b.HasProducerID() {
+		if b.HasProducerID() && b.ProducerID() < recordbatch.FirstUniqueProducerID {
 			p := &producer{client: l.target.newClient("producer"), to: to, all: true, producer: b.ProducerID(), first: b.BaseSequence()}
 			p.writes, p.early = true, true
 			p.next()
@@ -317,6 +323,9 @@ func (l *clusterLink) end() {
 	l.relieve()
 	l.stopSourceClients()
 	l.checkPromoted()
+	if !w.await(recoveryTime, func() bool { return l.rolling.joined }) {
+		w.failf("group %q gets no member after the promotion", l.rollingGroup())
+	}
 	l.validateEpoch()
 	w.crashLeader(partition{topicName, 1})
 	l.impersonate(partition{topicName, 1})

@@ -194,7 +194,10 @@ func (l *clusterLink) checkOffsets(b recordbatch.Batch) {
 		switch {
 		case err != nil:
 			l.target.failf("%w", err)
-		case key.ReadFrom(r.Key) != nil || key.Group != l.stayingGroup() && key.Group != l.movedGroup():
+		case key.ReadFrom(r.Key) != nil:
+		case key.Group == l.rollingGroup():
+			l.rolling.copied = true
+		case key.Group != l.stayingGroup() && key.Group != l.movedGroup():
 		case value.ReadFrom(r.Value) != nil:
 			l.target.failf("the offset of group %q is deleted", key.Group)
 		case value.Offset == localOffset:
@@ -238,7 +241,9 @@ func (l *clusterLink) difference(name partition) string {
 	if m.theirs.lost {
 		return l.diverged(m)
 	}
-	if end := min(m.own.end(), m.cut); end != m.theirs.end() {
+	past, _ := m.theirs.find(m.cut)
+	onlyUnacknowledged := m.cut < m.theirs.end() && l.onlyForwarded(m.theirs.batches[past:])
+	if end := min(m.own.end(), m.cut); end != m.theirs.end() && !onlyUnacknowledged {
 		return fmt.Sprintf("%s ends at offset %d, and at %d at the source", name, end, m.theirs.end())
 	}
 	if c := &l.target.checks; m.own.compacted {

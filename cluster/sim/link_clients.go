@@ -30,6 +30,7 @@ func (l *clusterLink) startSourceClients() {
 	w.transact(compactedTopic, w.chance(0.5))
 	l.repeat(w.newAdmin(), l.fill)
 	l.repeat(w.newAdmin(), l.commitPosition)
+	l.startOldMember()
 }
 
 func (l *clusterLink) stopSourceClients() {
@@ -46,6 +47,10 @@ func (l *clusterLink) startTargetClients() {
 		w.move()
 	}
 	w.AfterFunc(w.upTo(maxStall), func() { w.operator.commitOnce(l.movedGroup(), localOffset) })
+	if l.settings.Forward != nil {
+		l.startForwardedProducers()
+	}
+	l.startNewMember()
 	l.watch()
 	l.noteDeposed()
 }

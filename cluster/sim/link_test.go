@@ -16,7 +16,7 @@ func TestLinks(t *testing.T) {
 	if count < 4*linkPlans {
 		return
 	}
-	wanted := []string{"failback", "second copy", "promotion without a node"}
+	wanted := []string{"failback", "forwarding", "second copy", "promotion without a node"}
 	for _, state := range mirrorStates {
 		wanted = append(wanted, "crash while "+string(state))
 	}

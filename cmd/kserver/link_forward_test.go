@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
@@ -282,11 +283,20 @@ func TestGroupFollows(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			commit(0, 1, 2)
+			expectOffsets(t, readThere, 0, 1, 2)
 			target := startBroker(t)
 			u := userOf(t, target)
 			u.run(exitOK, words("link create prod --topics orders --source "+address)...)
 			_, readHere := member(t, target, options...)
+			admin := clientOf(t, target)
+			testkit.Slow.Eventually(t, "a refused join", func() error { // the group has no offset yet
+				why, err := client.WhyMembersWait(t.Context(), admin, "billing")
+				if why == "" {
+					return fmt.Errorf("no member waits: %w", err)
+				}
+				return nil
+			})
+			commit()
 			u.awaitOutput("members wait for link prod: it still has members at the source", words("group describe billing")...)
 			u.prints("a\n", words("consume orders --group trial -n 1")...)
 
