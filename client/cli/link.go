@@ -144,6 +144,9 @@ func changeLink(ctx context.Context, s *session, change operations.AlterLink, do
 		for _, reason := range operations.Summarize(r.NotCopied) {
 			r.Note("not copied: %s", reason)
 		}
+		if change.Action == operations.LinkCreate && change.ValidateOnly {
+			r.Note(`not checked: the source's clients and lag monitors; see "Before you switch" in docs/from-kafka.md`)
+		}
 		return printPlan(w, command.Plan{r.PlanPart})
 	})
 }

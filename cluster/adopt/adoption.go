@@ -34,6 +34,11 @@ func PlanAdoption(o Options) (*Plan, error) {
 	switch owner {
 	case unused:
 		p.addFinding(Refusal, strings.Join(o.Dirs, ", "), "no directory contains KRaft metadata (%s): list all directories of log.dirs and metadata.log.dir", metadataDir)
+	case ownedByKafka:
+		if onlyFormatted(o.FS, metaDir) {
+			p.addFinding(Refusal, metaDir, "%s", formattedAdvice)
+			return p, nil
+		}
 	case adopted:
 		p.addFinding(Refusal, metaDir, "is already adopted: kserver can start on it")
 	case ownedByKserver:

@@ -105,6 +105,17 @@ func kraftFiles(fsys vfs.FS, dir string) bool {
 	})
 }
 
+// formattedAdvice follows the name of a directory for which onlyFormatted is true.
+const formattedAdvice = "was formatted by kafka-storage.sh, and Kafka has never run on it: start kserver on empty directories, which it " +
+	"formats itself; the settings cluster.id and cluster.initial.* replace that command's options"
+
+// onlyFormatted reports whether the metadata log in dir has nothing but the bootstrap snapshot.
+func onlyFormatted(fsys vfs.FS, dir string) bool {
+	log := filepath.Join(dir, metadataDir)
+	entries, err := fsys.List(log)
+	return err == nil && len(entries) == 1 && kraftFiles(fsys, log)
+}
+
 // ErrKafkas means that the directories were last used by Kafka, or that a handover was interrupted.
 var ErrKafkas = errors.New("last used by Apache Kafka")
 
@@ -122,6 +133,8 @@ func CheckStart(fsys vfs.FS, dirs []string, standby bool) error {
 		return nil
 	case err != nil:
 		return err
+	case owner == ownedByKafka && onlyFormatted(fsys, metaDir):
+		return fmt.Errorf("%s %s", metaDir, formattedAdvice)
 	case owner == ownedByKafka:
 		if _, ran, err := takeover.ReadKafkaState(fsys, filepath.Join(metaDir, metadataDir)); standby && (ran || err != nil) {
 			return err

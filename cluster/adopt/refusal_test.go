@@ -91,6 +91,14 @@ func TestAdoptionRefuses(t *testing.T) {
 		"unclean stop": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.Remove(in(engine.CleanShutdownFile))) },
 			"was not stopped cleanly"},
 		"no directory": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.RemoveAll(in(metadataDir))) }, "no directory contains KRaft metadata"},
+		"only formatted": {func(t *testing.T, fsys *vfs.Mem) {
+			must(t, fsys.RemoveAll(in(metadataDir)))
+			must(t, fsys.MkdirAll(in(metadataDir)))
+			must(t, vfs.WriteFile(fsys, in(metadataDir, "00000000000000000000-0000000000.checkpoint"), nil))
+			if err := CheckStart(fsys, []string{goldenDir}, false); !strings.Contains(fmt.Sprint(err), formattedAdvice) {
+				t.Errorf("a start: %v", err)
+			}
+		}, formattedAdvice},
 		"ZooKeeper era": {func(t *testing.T, fsys *vfs.Mem) {
 			replace(t, fsys, in("meta.properties"), func([]byte) []byte { return []byte("version=0\nbroker.id=1\ncluster.id=x\n") })
 		}, "only version 1 (KRaft)"},

@@ -26,7 +26,8 @@ func Deviations() []Deviation { return deviations }
 
 var deviations = []Deviation{
 	{Key: "log.flush.interval.messages", Ours: "1", Kafka: "9223372036854775807", Notable: true,
-		Reason: "acknowledged records survive a machine crash; log.write.caching=true acknowledges them before the fsync, as Kafka does"},
+		Reason: "acknowledged records survive a machine crash, but the fsync can halve a volume's throughput; " +
+			"log.write.caching=true acknowledges them before it, as Kafka does"},
 	{Key: "flush.messages", Topic: true, Ours: "1", Kafka: "9223372036854775807",
 		Reason: "the topic-level form of log.flush.interval.messages"},
 	{Key: keyDefaultFactor, Ours: "3", Kafka: "1", Notable: true,

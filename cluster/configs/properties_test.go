@@ -45,7 +45,7 @@ func TestParseProperties(t *testing.T) {
 		{Key: "key with=all:of#it", Value: "v", Layer: FromFile, Where: "f:15"},
 		{Key: "escapes", Value: "\t|\n|\r|\f|Aé|q|\\", Layer: FromFile, Where: "f:16"},
 		{Key: "pair", Value: "😀!", Layer: FromFile, Where: "f:17"},
-		{Key: "utf8", Value: "Grüße", Layer: FromFile, Where: "f:18"},
+		{Key: "utf8", Value: "Grüße", Layer: FromFile, Where: "f:18", NonASCII: true},
 		{Key: "cr", Value: "1", Layer: FromFile, Where: "f:19"},
 		{Key: "other", Value: "2", Layer: FromFile, Where: "f:20"},
 		{Key: "last", Value: "open", Layer: FromFile, Where: "f:21"},

@@ -74,6 +74,7 @@ func (p *parser) review(settings []Setting) (remarks []Remark) {
 		remarks = append(remarks, Remark{Breaks, problem.String()})
 	}
 	remarks = append(remarks, p.reviewZooKeeper()...)
+	remarks = append(remarks, reviewEncoding(settings)...)
 	for _, key := range sortedKeys(p.values) {
 		if v := p.values[key]; v.setting.Layer != FromDefault && v.def.ignores(*v.text) {
 			notice := v.def.noEffect(v.setting)
@@ -97,6 +98,17 @@ func (p *parser) reviewZooKeeper() []Remark {
 		return []Remark{{Breaks, "zookeeper.connect is set, and process.roles is not: " + advice}}
 	}
 	return nil
+}
+
+// reviewEncoding finds the lines that have another value in Kafka. It shows no value, because that may be a password.
+func reviewEncoding(settings []Setting) (remarks []Remark) {
+	for _, s := range settings {
+		if s.NonASCII {
+			remarks = append(remarks, Remark{Breaks, s.Where + ": the line has characters outside ASCII, which Kafka reads as Latin-1 " +
+				`and kserver as UTF-8; to keep Kafka's value, write each of their bytes as an escape, such as \u00c2\u00a7 for § in UTF-8`})
+		}
+	}
+	return remarks
 }
 
 // kafkaClasses is the prefix of Kafka's own Java classes.

@@ -115,6 +115,9 @@ func TestReviewSettings(t *testing.T) {
 		{"process.roles=broker,controller\nlog.dirs=/d", "listeners is not set"},
 		{"process.roles=broker,controller\nlisteners=PLAINTEXT://:9092\nmetadata.log.dir=/m", "log.dir is not set"},
 		{"process.roles=controller\nlisteners=CONTROLLER://:9093\nmetadata.log.dir=/m\nzookeeper.connect=zk:2181", ""},
+		{"process.roles=controller\nlisteners=CONTROLLER://:9093\nlog.dirs=/d§", "f:3: the line has characters outside ASCII"},
+		{"process.roles=controller\nlisteners=CONTROLLER://:9093\nlog.dirs=/d\xa7", "f:3: the line has characters outside ASCII"},
+		{"process.roles=controller\nlisteners=CONTROLLER://:9093\n# §\nlog.dirs=/d\\u00c2\\u00a7", ""},
 	} {
 		settings, err := ParseProperties("f", c.file)
 		if err != nil {

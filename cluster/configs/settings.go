@@ -44,6 +44,8 @@ type Setting struct {
 	Where string
 	// Written is the original text if Value is the result of expanding variables, and otherwise "".
 	Written string
+	// NonASCII is true if Kafka would read the line of the file differently; see properties.Entry.
+	NonASCII bool
 }
 
 // ParseProperties parses the text of a properties file (see package properties). file is the name
@@ -56,7 +58,7 @@ func ParseProperties(file, text string) ([]Setting, error) {
 	}
 	settings := make([]Setting, len(entries))
 	for i, e := range entries {
-		settings[i] = Setting{Key: e.Key, Value: e.Value, Layer: FromFile, Where: fmt.Sprintf("%s:%d", file, e.Line)}
+		settings[i] = Setting{Key: e.Key, Value: e.Value, Layer: FromFile, Where: fmt.Sprintf("%s:%d", file, e.Line), NonASCII: e.NonASCII}
 	}
 	return settings, nil
 }

@@ -58,7 +58,8 @@ func TestLinkFromCreateToDelete(t *testing.T) {
 	u.run(exitOK, words("topic create local")...)
 
 	create := "link create prod --topics .* --rate 5MiB --source " + address
-	u.contains(exitOK, create+" --dry-run", "could be created", "mirrors 2 topics: orders, users", "not copied: topic local: ")
+	u.contains(exitOK, create+" --dry-run", "could be created", "mirrors 2 topics: orders, users", "not copied: topic local: ",
+		"Before you switch")
 	u.prints("[]\n", words("link list -o json")...)
 	u.contains(client.ExitNotFound, "link status prod", "there is no link prod")
 	u.contains(exitOK, create, "link prod created")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf16"
 
 	"kserver/internal/textfile"
@@ -15,6 +16,8 @@ import (
 type Entry struct {
 	Key, Value string
 	Line       int
+	// NonASCII is true if the entry has characters outside ASCII that are not written as escapes. Java reads those differently.
+	NonASCII bool
 }
 
 // Parse reads the text of a file as java.util.Properties does: comments begin with #
@@ -39,7 +42,8 @@ func Parse(file, text string) ([]Entry, error) {
 		if err == nil {
 			var value string
 			if value, err = unescape(rawValue); err == nil {
-				entries = append(entries, Entry{key, value, line.number})
+				nonASCII := strings.ContainsFunc(line.text, func(r rune) bool { return r > unicode.MaxASCII })
+				entries = append(entries, Entry{key, value, line.number, nonASCII})
 				continue
 			}
 		}

@@ -133,8 +133,8 @@ func (s *survey) checkNodes(ctx context.Context, r *Report) {
 		default:
 			r.addAbout("node", name, Unchecked, "settings", unreadable(err)+"; give --controller-config, or "+checkFile)
 		}
-		if a, ok := s.answers[n.ID]; ok && n.Broker && a.before4() {
-			r.Add(Warning, "clients", "like Kafka 4, kserver does not serve clients older than Kafka 2.1")
+		if a, ok := s.answers[n.ID]; ok && n.Broker {
+			r.Add(Warning, "clients", a.clientWarnings()...)
 		}
 		if n.Broker { // Kafka 4 no longer writes them, but still reads them
 			r.Add(Unchecked, "clients", "records in the formats from before Kafka 0.11, which kserver cannot read: kserver inspect --verify finds them")
@@ -144,6 +144,19 @@ func (s *survey) checkNodes(ctx context.Context, r *Report) {
 				"while Kafka's controllers run")
 		}
 	}
+}
+
+// clientWarnings names the clients that work with this broker of Kafka, and not with kserver.
+func (a answer) clientWarnings() (warnings []string) {
+	if a.before4() {
+		warnings = append(warnings, "like Kafka 4, kserver does not serve clients of the record formats from before Kafka 0.11, "+
+			"such as kafka-node and lua-resty-kafka; to find them, see docs/from-kafka.md")
+	}
+	if !a.serves(int16(kmsg.ListConfigResources), 1) { // before Kafka 4.1
+		warnings = append(warnings, "like Kafka 4.1, kserver stores offsets in a version that Burrow before 1.9.5 cannot read, "+
+			"nor kminion before 2.2.15 with scrapeMode offsetsTopic")
+	}
+	return warnings
 }
 
 const checkFile = "run kserver migrate check --config FILE on the node"
