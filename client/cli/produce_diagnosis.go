@@ -39,7 +39,7 @@ func (cc *clusterClient) notAllowed(topic string) error {
 		return cc.notCreated(topic)
 	}
 	return client.TopicError(topic, kerr.PolicyViolation,
-		"it accepts no records; on kserver it is a read-only mirror: write to its source, or run kserver link promote")
+		"it accepts no records; on kserver it is a read-only mirror: write to its source, or see kserver link alter --forward")
 }
 
 // notAccepted explains why the cluster accepts no records for a topic: partitions are offline or have

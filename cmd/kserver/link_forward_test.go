@@ -115,9 +115,10 @@ func TestPromotionUnderLoad(t *testing.T) {
 
 // sequenceOf sends single batches of one idempotent producer over one connection.
 type sequenceOf struct {
-	t  *testing.T
-	cl *kgo.Client
-	id int64
+	t          *testing.T
+	cl         *kgo.Client
+	id         int64
+	valueBytes int
 }
 
 func newSequence(t *testing.T, address string) sequenceOf {
@@ -126,19 +127,19 @@ func newSequence(t *testing.T, address string) sequenceOf {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return sequenceOf{t, cl, id}
+	return sequenceOf{t: t, cl: cl, id: id}
 }
 
 func (s sequenceOf) send(sequence int32) (protocol.ErrorCode, int64, string) {
 	s.t.Helper()
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: s.id, BaseSequence: sequence}})
-	b.Append(1000, nil, fmt.Append(nil, sequence))
+	b.Append(1000, nil, make([]byte, s.valueBytes))
 	batch, err := b.Build()
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	req := kmsg.NewPtrProduceRequest()
-	req.Topics = []kmsg.ProduceRequestTopic{{
+	req.TimeoutMillis, req.Topics = 30_000, []kmsg.ProduceRequestTopic{{
 		Topic: "orders", TopicID: s.topicID(), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
 	}}
 	resp, err := req.RequestWith(s.t.Context(), s.cl.SeedBrokers()[0])
@@ -212,6 +213,39 @@ func TestForwardedSequences(t *testing.T) {
 	u.contains(exitOK, "link failover prod", "no acknowledged one is missing")
 	s.storedAt(1, 5)
 	s.storedAt(2, 6)
+}
+
+// The first response is that of a batch which no longer fits. All others wait for the source.
+func TestForwardingToASlowSource(t *testing.T) {
+	t.Parallel()
+	source, target := newOddSource(t, "delete", 0), startBroker(t)
+	respond := sync.OnceFunc(func() { close(source.produces) })
+	defer respond()
+	u := userOf(t, target)
+	u.run(exitOK, words("link create prod --topics orders --forward orders --source "+source.address.String())...)
+	u.awaitMirrored(1)
+	const producers = 36
+	messages := make(chan string)
+	var sequences []sequenceOf
+	for range producers {
+		s := newSequence(t, target)
+		s.valueBytes = 1_000_000
+		sequences = append(sequences, s)
+	}
+	for _, s := range sequences {
+		go func() {
+			_, _, message := s.send(0)
+			messages <- message
+		}()
+	}
+	if first := <-messages; !strings.Contains(first, "too many records wait") {
+		t.Errorf("the first response says: %s", first)
+	}
+	respond()
+	for range producers - 1 {
+		<-messages
+	}
+	sequences[0].refused(0, protocol.RequestTimedOut, "It may have stored them") // the memory is free again
 }
 
 func TestForwardingNeedsWriteAndNoLoop(t *testing.T) {

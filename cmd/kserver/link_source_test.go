@@ -39,6 +39,8 @@ type oddSource struct {
 	fetches []time.Time
 	// edit, if not nil, changes each response.
 	edit func(kmsg.Response)
+	// produces delays the responses to Produce, which are empty, until it is closed.
+	produces chan struct{}
 }
 
 func (s *oddSource) change(f func()) {
@@ -62,7 +64,7 @@ func newOddSource(t *testing.T, policy string, start int64) *oddSource {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = listener.Close() })
-	s := &oddSource{address: listener.Addr().(*net.TCPAddr), clusterID: "odd", policy: policy, start: start}
+	s := &oddSource{address: listener.Addr().(*net.TCPAddr), clusterID: "odd", policy: policy, start: start, produces: make(chan struct{})}
 	s.add(start, "a")
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
@@ -91,6 +93,9 @@ func (s *oddSource) serve(conn net.Conn) {
 		if req.SetVersion(version); !req.IsFlexible() && req.ReadFrom(b.Src) != nil {
 			return
 		}
+		if req.Key() == int16(kmsg.Produce) {
+			<-s.produces
+		}
 		s.mu.Lock()
 		frame := kbin.AppendBytes(nil, s.respond(req).AppendTo(kbin.AppendInt32(nil, correlation)))
 		if _, fetch := req.(*kmsg.FetchRequest); fetch && s.frame != nil {
@@ -115,7 +120,7 @@ func (s *oddSource) respond(req kmsg.Request) kmsg.Response {
 		if resp.Version > 2 {
 			return &kmsg.ApiVersionsResponse{ErrorCode: int16(protocol.UnsupportedVersion)}
 		}
-		for key, last := range map[int16]int16{1: 10, 2: 4, 3: 7, 9: 5, 15: 2, 16: 2, 32: 2} {
+		for key, last := range map[int16]int16{0: 7, 1: 10, 2: 4, 3: 7, 9: 5, 15: 2, 16: 2, 32: 2} {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: last})
 		}
 	case *kmsg.MetadataResponse:

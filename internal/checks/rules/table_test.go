@@ -162,7 +162,7 @@ var allowed = []rule{
 	// Cluster links.
 	{"cluster/link", []string{
 		"cluster/configs", "cluster/coordinator/group", "cluster/coordinator/txn", "cluster/metadata", "cluster/peer", "cluster/replica",
-		"engine/producer", "protocol/...", "security/acl", "security/clientconfig", "security/sasl",
+		"engine", "engine/producer", "protocol/...", "security/acl", "security/clientconfig", "security/sasl",
 	}},
 
 	// The control plane.

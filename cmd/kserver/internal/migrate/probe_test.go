@@ -46,6 +46,10 @@ func TestProbe(t *testing.T) {
 	if s.findZooKeeper(); len(s.Blockers) != 1 || !strings.Contains(s.Blockers[0], "ZooKeeper is in use (node 5)") || !s.answers[5].before4() {
 		t.Errorf("%v, %v", s.Blockers, failures)
 	}
+	warnings := strings.Join(s.answers[5].clientWarnings(), "; ")
+	if !strings.Contains(warnings, "kafka-node") || !strings.Contains(warnings, "Burrow") {
+		t.Errorf("the warnings for an old broker: %s", warnings)
+	}
 
 	webServer := answering(func(int16) []byte { return []byte("HTTP/1.1 400 Bad Request\r\n\r\n") })
 	if _, err := probe(t.Context(), webServer, "a:1"); err == nil || !strings.Contains(err.Error(), "Kafka's protocol") {

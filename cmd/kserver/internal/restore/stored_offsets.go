@@ -85,7 +85,8 @@ func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadat
 
 // loadPoint reads the recovery point, if there is one, and its offsets.
 func (s *storedOffsets) loadPoint(ctx context.Context, r *Restorer) (err error) {
-	if s.points, err = r.loadPoints(ctx); err != nil || s.points.Safe == nil {
+	s.points, err = r.loadPoints(ctx)
+	if err != nil || s.points.Safe == nil {
 		return s.tolerate(err)
 	}
 	point := s.points.Safe
