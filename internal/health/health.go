@@ -195,7 +195,8 @@ func (e *evaluation) findProblems() {
 	h := &e.health
 	problem := func(format string, args ...any) { h.Problems = append(h.Problems, fmt.Sprintf(format, args...)) }
 	if e.leaderless() {
-		problem("no active controller responds, so the rest of this report may be out of date")
+		problem("no active controller responds, so the rest of this report may be out of date: a majority of the voters must run " +
+			"and reach each other. Start those that are down; only if a majority has lost its disks, use `kserver cluster recover`")
 	}
 	if n := h.Offline.Total; n > 0 {
 		problem("%s offline", partitionsAre(n))
@@ -215,19 +216,24 @@ func (e *evaluation) findProblems() {
 			continue // the cluster no longer depends on it
 		}
 		if n.Broker && n.AsBroker != operations.RoleUp {
-			problem("broker %d is %s", n.ID, n.AsBroker)
+			problem("broker %d is %s%s", n.ID, n.AsBroker, nextStep(n.AsBroker, n.ID))
 		}
 		if n.Voter && (n.AsController == operations.RoleDown || n.AsController == operations.RoleLagging) {
-			problem("voter %d is %s", n.ID, n.AsController)
+			step := nextStep(n.AsController, n.ID)
+			if n.AsController == n.AsBroker { // the broker's problem has it
+				step = ""
+			}
+			problem("voter %d is %s%s", n.ID, n.AsController, step)
 		}
 		if n.OfflineLogDirs > 0 {
-			problem("broker %d has %s", n.ID, english.Plural(n.OfflineLogDirs, "offline log directory", "offline log directories"))
+			problem("broker %d has %s: repair or replace the disk, and restart the node", n.ID,
+				english.Plural(n.OfflineLogDirs, "offline log directory", "offline log directories"))
 		}
 		if n.FullLogDir {
-			problem("broker %d has a full log directory", n.ID)
+			problem("broker %d has a full log directory: add space, or lower the retention of its topics", n.ID)
 		}
 		if n.StalledLogDir {
-			problem("broker %d has a stalled log directory", n.ID)
+			problem("broker %d has a stalled log directory: check its disk", n.ID)
 		}
 		if n.SlowLogDir {
 			problem("broker %d has a slow disk", n.ID)
@@ -246,6 +252,17 @@ func (e *evaluation) findProblems() {
 		h.Unchecked = append(h.Unchecked, "the controller quorum: the cluster did not describe it")
 	}
 	h.Healthy = len(h.Problems) == 0
+}
+
+// nextStep returns the end of a sentence about a node in this status, or "" if the status passes by itself.
+func nextStep(s operations.RoleStatus, id int32) string {
+	switch s {
+	case operations.RoleDown:
+		return fmt.Sprintf(": start it, or if it is gone for good, run `kserver cluster decommission %d`", id)
+	case operations.RoleFenced, operations.RoleLagging:
+		return ": if that lasts, check its log, its disks and its network"
+	}
+	return ""
 }
 
 // leaderless reports whether the cluster is known to have no active controller.

@@ -80,7 +80,7 @@ func TestEvaluate(t *testing.T) {
 			name: "a comparison waits", cluster: cluster(3, partition("124", "", 1)), stop: "yyyy",
 			problems: "1 partition is offline; 1 partition has no running replica that is known to be complete: start broker 4, or " +
 				"accept a possible loss of records with `kserver partition elect --all --unclean`; " +
-				"1 partition is below min.insync.replicas; 1 partition is under-replicated; broker 4 is down",
+				"1 partition is below min.insync.replicas; 1 partition is under-replicated; broker 4 is down" + ifDown(4),
 		},
 		{name: "a move adds a replica", cluster: cluster(4, moving(partition("4123", "123", 2), 1, 1)), stop: "yyyy"},
 		{name: "a single replica moves", cluster: cluster(3, moving(partition("21", "1", 2), 1, 1)), stop: "wyy"},
@@ -95,20 +95,20 @@ func TestEvaluate(t *testing.T) {
 		{name: "two voters", cluster: cluster(2), stop: "ww"},
 		{
 			name: "a node is down", cluster: cluster(3), change: func(c *Cluster) { kill(c, 3) },
-			problems: "broker 3 is down; voter 3 is down", stop: "nny", reason: "would lose its majority: 1 of 3 voters",
+			problems: "broker 3 is down" + ifDown(3) + "; voter 3 is down", stop: "nny", reason: "would lose its majority: 1 of 3 voters",
 		},
 		{
 			name: "one of five is down", cluster: cluster(5), change: func(c *Cluster) { kill(c, 3) },
-			problems: "broker 3 is down; voter 3 is down", stop: "yyyyy",
+			problems: "broker 3 is down" + ifDown(3) + "; voter 3 is down", stop: "yyyyy",
 		},
 		{
 			name: "the metadata still lists a dead broker", cluster: cluster(5, partition("123", "123", 2)),
 			change:   func(c *Cluster) { kill(c, 3) },
-			problems: "1 partition is under-replicated; broker 3 is down; voter 3 is down", stop: "nnyyy",
+			problems: "1 partition is under-replicated; broker 3 is down" + ifDown(3) + "; voter 3 is down", stop: "nnyyy",
 		},
 		{
 			name: "a voter lags", cluster: cluster(3), change: func(c *Cluster) { c.Controllers[2].Behind = time.Minute },
-			problems: "voter 3 is lagging", stop: "nny",
+			problems: "voter 3 is lagging" + ifBehind, stop: "nny",
 		},
 		{
 			name: "a voter is shutting down", cluster: cluster(3),
@@ -118,16 +118,19 @@ func TestEvaluate(t *testing.T) {
 		{
 			name: "a voter has left as a broker, and is about to exit", cluster: cluster(3),
 			change:   func(c *Cluster) { c.Brokers[2].AsBroker = operations.RoleDown },
-			problems: "broker 3 is down", stop: "nny", reason: "would lose its majority",
+			problems: "broker 3 is down" + ifDown(3), stop: "nny", reason: "would lose its majority",
 		},
 		{
 			name: "bad disks", cluster: cluster(3),
-			change:   func(c *Cluster) { c.Brokers[0].OfflineLogDirs, c.Brokers[1].StalledLogDir = 2, true },
-			problems: "broker 1 has 2 offline log directories; broker 2 has a stalled log directory", stop: "yyy",
+			change: func(c *Cluster) { c.Brokers[0].OfflineLogDirs, c.Brokers[1].StalledLogDir = 2, true },
+			problems: "broker 1 has 2 offline log directories: repair or replace the disk, and restart the node; " +
+				"broker 2 has a stalled log directory: check its disk", stop: "yyy",
 		},
 		{
 			name: "no controller", cluster: cluster(3), change: func(c *Cluster) { c.Controller = operations.NoController },
-			problems: "no active controller responds, so the rest of this report may be out of date", stop: "nnn",
+			problems: "no active controller responds, so the rest of this report may be out of date: a majority of the voters must run " +
+				"and reach each other. Start those that are down; only if a majority has lost its disks, use `kserver cluster recover`",
+			stop: "nnn",
 		},
 		{
 			name: "the quorum is unknown", cluster: cluster(3), stop: "yyy",
@@ -135,7 +138,7 @@ func TestEvaluate(t *testing.T) {
 		},
 		{
 			name: "replicas on an unregistered broker", cluster: cluster(3, partition("1234", "123", 1)),
-			problems: "1 partition is under-replicated; broker 4 is down", stop: "yyyy",
+			problems: "1 partition is under-replicated; broker 4 is down" + ifDown(4), stop: "yyyy",
 		},
 		{
 			name: "a removed controller is not listed", cluster: cluster(3), stop: "yyy",
@@ -190,7 +193,7 @@ func TestSetQuorum(t *testing.T) {
 		}}},
 	}}})
 	s := Evaluate(c)
-	want := []string{"voter 3 is lagging", "voter 4 is down", "voter 5 is down"}
+	want := []string{"voter 3 is lagging" + ifBehind, "voter 4 is down" + ifDown(4), "voter 5 is down" + ifDown(5)}
 	if s.Controller != 2 || s.Nodes[0].SilentMs != 400 || !slices.Equal(s.Health.Problems, want) {
 		t.Errorf("%+v", s)
 	}
@@ -206,7 +209,7 @@ func TestConfirm(t *testing.T) {
 		takes   time.Duration
 	}{
 		{"alive", false, time.Minute, "", 400 * time.Millisecond},
-		{"dead", true, time.Minute, "broker 2 is down", 1400 * time.Millisecond},
+		{"dead", true, time.Minute, "broker 2 is down" + ifDown(2), 1400 * time.Millisecond},
 		{"out of time", true, 500 * time.Millisecond, "has not heard from node 2", 500 * time.Millisecond},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -233,4 +236,11 @@ func TestConfirm(t *testing.T) {
 			})
 		})
 	}
+}
+
+// ifBehind and ifDown are the next steps that end the problem of a node.
+const ifBehind = ": if that lasts, check its log, its disks and its network"
+
+func ifDown(id int) string {
+	return fmt.Sprintf(": start it, or if it is gone for good, run `kserver cluster decommission %d`", id)
 }
