@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -15,15 +14,10 @@ type Place struct {
 	Start, End, At int64
 }
 
-// Locate parses a position and resolves it in the given partitions of a topic, or in all if none are
-// given. text has the syntax of PositionHelp, but a time without a zone is UTC. With committed,
+// Locate resolves a position in the given partitions of a topic, or in all if none are given. With committed,
 // partitions end at the last stable offset. A partition without a leader is an error if it was named,
 // and is otherwise omitted. The result is sorted by partition.
-func Locate(ctx context.Context, adm *kadm.Client, topic string, partitions []int32, text string, committed bool) ([]Place, error) {
-	p, err := ParsePosition(text, time.Now().UTC())
-	if err != nil {
-		return nil, Usagef("%w", err)
-	}
+func Locate(ctx context.Context, adm *kadm.Client, topic string, partitions []int32, p Position, committed bool) ([]Place, error) {
 	e, err := ListExtent(ctx, adm, committed, partitions, topic)
 	if err != nil && len(partitions) == 0 {
 		if readable, again := ListExtent(ctx, adm, committed, []int32{-1}, topic); again == nil && len(readable.End[topic]) > 0 {

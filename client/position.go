@@ -77,15 +77,23 @@ var timeLayouts = []string{
 	"2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly,
 }
 
-// ParseTime reads a date, milliseconds since 1970, or a duration before now.
-func ParseTime(text string, now time.Time) (time.Time, error) {
-	if t, ok := recordtext.ParseDate(text); ok {
-		return t, nil
+// ParseDate reads a date, which is in the given zone unless it has an offset or ends with UTC.
+func ParseDate(text string, zone *time.Location) (time.Time, bool) {
+	if date, ok := strings.CutSuffix(text, " UTC"); ok {
+		text, zone = date, time.UTC
 	}
 	for _, layout := range timeLayouts {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return t, nil
+		if t, err := time.ParseInLocation(layout, text, zone); err == nil {
+			return t, true
 		}
+	}
+	return recordtext.ParseDate(text)
+}
+
+// ParseTime reads a date, milliseconds since 1970, or a duration before now.
+func ParseTime(text string, now time.Time) (time.Time, error) {
+	if t, ok := ParseDate(text, now.Location()); ok {
+		return t, nil
 	}
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
 		return time.UnixMilli(ms), recordtext.CheckMillis(ms)

@@ -19,8 +19,6 @@ type cursor struct {
 	back      bool
 	want      *matcher
 	until     time.Time // when the search stops
-	// rank orders partitions: all partitions of a lower rank are searched first.
-	rank int
 
 	// start (inclusive) and end (exclusive) are the partition's offset range.
 	start, end int64
@@ -201,6 +199,9 @@ func (s *steps) add(want *matcher, b recordbatch.Batch, r *recordbatch.Record, o
 	}
 	found := newRecord(b, r, listedRecord)
 	found.Partition, found.Offset, found.Time = partition, offset, time.UnixMilli(ms).UTC()
+	if max(found.KeySize, found.ValueSize) > listedRecord.bytes {
+		found.decodeWhole(r, want.topic, want.schemas)
+	}
 	s.held += found.memory()
 	s.list = append(s.list, step{found: found, records: 1, first: offset, end: offset + 1, firstMs: ms, lastMs: ms})
 }

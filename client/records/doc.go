@@ -12,6 +12,7 @@
 //	cursor.go   one partition, forward or backward
 //	topic.go    fetch requests
 //	match.go    which records match; text.go finds text, filter.go compares fields
+//	outcome.go  which of the records found were aborted
 //	place.go    places as text
 //	schemas.go  the schemas that a registry stores in the cluster
 //	registry.go the schemas of the registry in this process

@@ -7,6 +7,7 @@ import (
 	"math/big"
 	"strings"
 
+	"kserver/client"
 	"kserver/client/records/payload"
 	"kserver/internal/lazy"
 )
@@ -33,9 +34,9 @@ const quotedPattern = `"(?:[^"\\]|\\.)*"`
 
 // conditionPattern matches the first condition of a filter, and what separates it from the next.
 var conditionPattern = lazy.Regexp(
-	`^(` + quotedPattern + `|[^\s"'=!<>~\[\]()]+)\s*(==?|!=|<=?|>=?|~)\s*(` + quotedPattern + `|[^\s"'=<>~]+)(?:$|\s+(?i:and\s+)?)`)
+	`^(` + quotedPattern + `|[^\s"'=!<>~\[\]()]+)\s*(==?|!=|<=?|>=?|~)\s*(` + quotedPattern + `|[^\s"'=<>~]+?)[,;]?(?:$|\s+(?i:and\s+)?)`)
 
-// parseFilter reads conditions that are separated by spaces or "and". See Query.Filter.
+// parseFilter reads conditions that are separated by spaces, which may follow a comma or a semicolon, or by "and". See Query.Filter.
 func parseFilter(text string) ([]condition, error) {
 	var list []condition
 	for text = strings.TrimSpace(text); text != ""; {
@@ -49,7 +50,7 @@ func parseFilter(text string) ([]condition, error) {
 				return nil, &QueryError{fmt.Sprintf(`%s in the filter is not a JSON string; write a backslash as \\`, quoted)}
 			}
 		}
-		c := condition{path: found[1], operator: found[2], value: found[3], number: parseNumber(found[3])}
+		c := condition{path: found[1], operator: found[2], value: found[3], number: parseNumber(client.PlainNumber(found[3]))}
 		switch first, rest, _ := strings.Cut(c.path, "."); {
 		case first == "value":
 			c.path = rest

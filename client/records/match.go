@@ -12,8 +12,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
 )
@@ -210,14 +208,4 @@ func (s shown) whole() payload.Field {
 		text = string(s.text)
 	}
 	return payload.Field{Text: text, Quoted: true}
-}
-
-// likely returns the partitions that Kafka's default partitioner would choose for the key.
-func (m *matcher) likely(topic string, partitions int) map[int32]bool {
-	likely := make(map[int32]bool)
-	choose := kgo.StickyKeyPartitioner(nil).ForTopic(topic)
-	for _, key := range m.keys {
-		likely[int32(choose.Partition(&kgo.Record{Key: key}, partitions))] = true
-	}
-	return likely
 }

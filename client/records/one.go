@@ -26,7 +26,7 @@ func One(ctx context.Context, cl *kgo.Client, topic string, partition int32, off
 	if _, ok := t.detail.Partitions[partition]; !ok {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	places, err := client.Locate(ctx, kadm.NewClient(cl), topic, []int32{partition}, "start", false)
+	places, err := client.Locate(ctx, kadm.NewClient(cl), topic, []int32{partition}, client.Position{Kind: client.AtStart}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,8 @@ func One(ctx context.Context, cl *kgo.Client, topic string, partition int32, off
 	if found == nil {
 		return nil, ErrNoRecord
 	}
-	return found, nil
+	list := []Record{*found}
+	return &list[0], findOutcomes(ctx, cl, topic, list)
 }
 
 // Kafka converts the record for package recordtext. The record must not be truncated.

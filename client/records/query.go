@@ -12,7 +12,8 @@ type Query struct {
 	// Partitions lists the partitions to search. Empty means all.
 	Partitions []int32
 	// From is the start position, as for kserver consume --from, but a time may omit the @ and is in
-	// UTC. "" means the end for a backward search, and the start for a forward search.
+	// UTC. "" means the end for a backward search, and the start for a forward search. In both directions, the
+	// search includes a record at that offset or time.
 	From string
 	// At is the Begin or Next value of an earlier Result. It overrides From.
 	At string

@@ -135,7 +135,7 @@ func (l *lookup) read() error {
 	if err != nil {
 		return err
 	}
-	places, err := client.Locate(l.ctx, kadm.NewClient(l.cl), schemasTopic, nil, "start", false)
+	places, err := client.Locate(l.ctx, kadm.NewClient(l.cl), schemasTopic, nil, client.Position{Kind: client.AtStart}, false)
 	if err != nil {
 		return err
 	}

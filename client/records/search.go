@@ -1,10 +1,12 @@
 package records
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -28,6 +30,8 @@ const (
 	freeBytes = 8 << 20
 	// maxPause limits one pause.
 	maxPause = 100 * time.Millisecond
+	// minTimestamp is the lowest number that is taken for a time since 1970, if no partition has that offset.
+	minTimestamp = 1e9
 )
 
 var searches = make(chan struct{}, searchesAtOnce)
@@ -45,7 +49,11 @@ func Search(ctx context.Context, cl *kgo.Client, q Query) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return s.run(ctx)
+	result, err := s.run(ctx)
+	if err == nil && !q.Committed {
+		err = findOutcomes(ctx, cl, q.Topic, result.Records)
+	}
+	return result, err
 }
 
 // search is a search in progress.
@@ -86,14 +94,10 @@ func begin(ctx context.Context, cl *kgo.Client, q Query) (*search, error) {
 	}
 	t.pieceBytes = int32(min(max(firstBytes/max(len(places), 1), minPiece), pieceBytes))
 	s := &search{want: want, limit: min(max(q.Limit, 1), maxLimit), most: q.Most, back: q.Back, until: time.Now().Add(q.Time)}
-	likely := want.likely(q.Topic, len(t.detail.Partitions))
 	for _, p := range places {
 		c := &cursor{
 			topic: t, partition: p.Partition, back: q.Back, want: want, held: heldBytes / len(places), window: firstWindow,
 			start: p.Start, end: p.End, read: p.At, place: p.At, until: s.until,
-		}
-		if len(likely) > 0 && !likely[p.Partition] {
-			c.rank = 1
 		}
 		s.cursors = append(s.cursors, c)
 	}
@@ -109,22 +113,22 @@ func begin(ctx context.Context, cl *kgo.Client, q Query) (*search, error) {
 
 // locate finds where the search begins in each partition.
 func locate(ctx context.Context, cl *kgo.Client, q Query) ([]client.Place, error) {
+	find := func(from string) ([]client.Place, error) {
+		p, err := startOf(from, q.Back)
+		if err != nil {
+			return nil, err
+		}
+		return client.Locate(ctx, kadm.NewClient(cl), q.Topic, q.Partitions, p, q.Committed)
+	}
 	from := strings.TrimSpace(q.From)
-	switch {
-	case q.At != "":
-		from = "start"
-	case from == "" && q.Back:
-		from = "end"
-	case from == "":
-		from = "start"
+	if q.At != "" {
+		from = ""
 	}
-	admin := kadm.NewClient(cl)
-	places, err := client.Locate(ctx, admin, q.Topic, q.Partitions, from, q.Committed)
-	if wrong, ok := errors.AsType[*client.Failure](err); ok && wrong.Code == client.ExitUsage && !strings.HasPrefix(from, "@") {
-		places, err = client.Locate(ctx, admin, q.Topic, q.Partitions, "@"+strings.TrimSuffix(from, " UTC"), q.Committed)
-	}
-	if wrong, ok := errors.AsType[*client.Failure](err); ok && wrong.Code == client.ExitUsage {
-		return nil, &QueryError{wrong.Error()}
+	places, err := find(from)
+	number, _ := strconv.ParseInt(from, 10, 64)
+	isOffset := number < minTimestamp || slices.ContainsFunc(places, func(p client.Place) bool { return number <= p.End })
+	if err == nil && !isOffset {
+		return find("@" + from)
 	}
 	if err != nil || q.At == "" {
 		return places, err
@@ -143,6 +147,27 @@ func locate(ctx context.Context, cl *kgo.Client, q Query) ([]client.Place, error
 	return places, nil
 }
 
+// startOf parses Query.From. A backward search covers the records before its position, so that lies just after from.
+func startOf(from string, back bool) (client.Position, error) {
+	if from == "" && back {
+		from = "end"
+	}
+	now := time.Now().UTC()
+	p, err := client.ParsePosition(cmp.Or(from, "start"), now)
+	if err != nil && !strings.HasPrefix(from, "@") {
+		p, err = client.ParsePosition("@"+from, now)
+	}
+	switch {
+	case err != nil:
+		return p, &QueryError{err.Error()}
+	case back && p.Kind == client.AtOffset:
+		p.Offset = min(p.Offset, math.MaxInt64-1) + 1
+	case back && p.Kind == client.AtTime:
+		p.Time = p.Time.Add(time.Millisecond)
+	}
+	return p, nil
+}
+
 // place returns the current position of the search, encoded as text.
 func (s *search) place() string {
 	p := make(place, len(s.cursors))
@@ -153,20 +178,8 @@ func (s *search) place() string {
 }
 
 func (s *search) run(ctx context.Context) (Result, error) {
-	for rank := range 2 {
-		var cursors []*cursor
-		for _, c := range s.cursors {
-			if c.rank == rank {
-				cursors = append(cursors, c)
-			}
-		}
-		enough, err := s.merge(ctx, cursors)
-		if err != nil {
-			return s.result, err
-		}
-		if enough {
-			break
-		}
+	if err := s.merge(ctx, s.cursors); err != nil {
+		return s.result, err
 	}
 	s.result.Whole = !slices.ContainsFunc(s.cursors, func(c *cursor) bool { return !c.done() })
 	s.result.Next = s.place()
@@ -178,9 +191,9 @@ func (s *search) run(ctx context.Context) (Result, error) {
 
 // merge takes steps from the cursors in timestamp order, until all are done or the search has reached
 // a limit.
-func (s *search) merge(ctx context.Context, cursors []*cursor) (enough bool, err error) {
+func (s *search) merge(ctx context.Context, cursors []*cursor) error {
 	if err := s.fillAll(ctx, cursors); err != nil {
-		return false, err
+		return err
 	}
 	for {
 		var c *cursor
@@ -190,7 +203,7 @@ func (s *search) merge(ctx context.Context, cursors []*cursor) (enough bool, err
 			}
 		}
 		if c == nil {
-			return false, nil
+			return nil
 		}
 		s.result.Until = time.UnixMilli(c.next()).UTC()
 		taken := c.take()
@@ -199,21 +212,21 @@ func (s *search) merge(ctx context.Context, cursors []*cursor) (enough bool, err
 			s.result.Records = append(s.result.Records, *taken.found)
 		}
 		if len(s.result.Records) >= s.limit || s.result.Searched >= s.most {
-			return true, nil
+			return nil
 		}
 		if len(c.steps) == 0 && (s.result.Bytes >= searchBytes || !time.Now().Before(s.until)) {
 			s.takeRuns(cursors)
-			return true, nil
+			return nil
 		}
 		began := time.Now()
 		p, err := c.fill(ctx)
 		s.add(p)
 		if err != nil {
-			return false, err
+			return err
 		}
 		if s.result.Bytes > freeBytes && p.bytes > 0 {
 			if err := pause(ctx, time.Since(began)); err != nil {
-				return false, err
+				return err
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func ReadCatalog(ctx context.Context, cl *kgo.Client) (*catalog.Catalog, error) 
 	} else if err != nil {
 		return nil, err
 	}
-	places, err := client.Locate(ctx, kadm.NewClient(cl), schemasTopic, nil, "start", false)
+	places, err := client.Locate(ctx, kadm.NewClient(cl), schemasTopic, nil, client.Position{Kind: client.AtStart}, false)
 	if err != nil {
 		return nil, err
 	}

@@ -70,6 +70,8 @@ type piece struct {
 	skipped int
 	// malformed is the first of them whose producer sent records that do not match the header.
 	malformed *MalformedError
+	// aborted has the offsets of the batches that were left out because their transaction was aborted.
+	aborted []Gap
 }
 
 // read fetches one piece at offset and calls visit for its records. It skips transaction markers and,
@@ -168,7 +170,9 @@ func visitBatches(got *kmsg.FetchResponseTopicPartition, offset int64, visit vis
 		rest = end
 		if batch.CheckCRC() != nil {
 			p.skipped++
-		} else if !aborted.hides(batch) && !batch.IsControl() {
+		} else if aborted.hides(batch) {
+			p.aborted = append(p.aborted, Gap{From: batch.BaseOffset(), To: batch.NextOffset()})
+		} else if !batch.IsControl() {
 			for r, err := range batch.StoredRecords(batchBytes) {
 				if err != nil {
 					if p.skipped++; p.malformed == nil && !errors.Is(err, recordbatch.ErrDecompressedSize) {

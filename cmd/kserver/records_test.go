@@ -97,9 +97,9 @@ func TestSearch(t *testing.T) {
 		{"partition", records.Query{Limit: 100, Partitions: []int32{1}}, "1 3 5 7 9 11"},
 		{"empty partition", records.Query{Limit: 100, Partitions: []int32{2}}, ""},
 		{"offset", records.Query{Limit: 100, From: "4"}, "8 9 10 11"},
-		{"back from an offset", records.Query{Limit: 100, From: "1", Back: true}, "1 0"},
+		{"back from an offset", records.Query{Limit: 100, From: "1", Back: true}, "3 2 1 0"},
 		{"time", records.Query{Limit: 100, From: "@1700000570000"}, "10 11"},
-		{"back from a time", records.Query{Limit: 100, From: "@1700000060000", Back: true}, "0"},
+		{"back from a time", records.Query{Limit: 100, From: "@1700000060000", Back: true}, "1 0"},
 		{"key", records.Query{Limit: 100, Key: "7"}, "7"},
 		{"text in values", records.Query{Limit: 2, Text: "value 2"}, "2 5 | 8 11"},
 		{"text in headers and keys", records.Query{Limit: 100, Text: "3", Back: true}, "11 7 3"},
@@ -141,19 +141,20 @@ func TestSearchOutOfTime(t *testing.T) {
 	}
 }
 
-// TestSearchKey checks that the partition that a producer would choose for a key is searched first.
+// TestSearchKey checks that a key is found in timestamp order, whichever partition a producer would choose for it.
 func TestSearchKey(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
 	r.create("t", 4)
 	const key = "customer"
-	usual := kgo.StickyKeyPartitioner(nil).ForTopic("t").Partition(&kgo.Record{Key: []byte(key)}, 4)
 	for p := range int32(4) {
 		r.produce(&kgo.Record{Topic: "t", Partition: p, Key: []byte(key), Timestamp: time.UnixMilli(1000 - int64(p))})
 	}
-	got, err := records.Search(t.Context(), r.client, records.Query{Topic: "t", Key: key, Limit: 1})
-	if err != nil || len(got.Records) != 1 || got.Records[0].Partition != int32(usual) || got.Searched != 1 {
-		t.Errorf("%+v, %v; want partition %d", got, err, usual)
+	for back, want := range map[bool]int32{true: 0, false: 3} {
+		got, err := records.Search(t.Context(), r.client, records.Query{Topic: "t", Key: key, Limit: 1, Back: back})
+		if err != nil || len(got.Records) != 1 || got.Records[0].Partition != want {
+			t.Errorf("%+v, %v; want partition %d", got, err, want)
+		}
 	}
 	if got := r.find(records.Query{Topic: "t", Key: key, Limit: 9}); got != "customer customer customer customer" {
 		t.Error(got)

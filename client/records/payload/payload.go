@@ -28,6 +28,13 @@ type Shown struct {
 	Protobuf []byte
 }
 
+// Truncate limits Text to n bytes, and releases the memory of the rest.
+func (s *Shown) Truncate(n int) {
+	if len(s.Text) > n {
+		s.Text, s.Cut = strings.Clone(strings.ToValidUTF8(s.Text[:n], "")), true
+	}
+}
+
 // Input is a key or a value.
 type Input struct {
 	Bytes []byte // nil for null
