@@ -232,7 +232,9 @@ func (a *aclFlags) principal(named []aclLine, filters []kmsg.DeleteACLsRequestFi
 	}
 	for _, l := range named {
 		for _, f := range filters {
-			if l.Principal == asName && (f.Operation == kmsg.ACLOperationAny || f.Operation == l.creation().Operation) {
+			operation := f.Operation == kmsg.ACLOperationAny || f.Operation == l.creation().Operation
+			permission := f.PermissionType == kmsg.ACLPermissionTypeAny || f.PermissionType == l.creation().PermissionType
+			if l.Principal == asName && operation && permission {
 				return &asName
 			}
 		}
@@ -360,9 +362,12 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "Remove the ACLs of a user or resource, for all operations or the given ones",
 		Example: `  kserver acl remove --user ann --topic orders write
+  kserver acl remove --user ann --topic orders --host '*' --deny read
   kserver acl remove --user ann`,
 	}
 	a.add(cmd)
+	allow := cmd.Flags().Bool("allow", false, "remove only ACLs that allow")
+	deny := cmd.Flags().Bool("deny", false, "remove only ACLs that deny")
 	dryRun := dryRunFlag(cmd)
 	req := kmsg.NewPtrDeleteACLsRequest()
 	check := func(args []string) error {
@@ -372,6 +377,11 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		}
 		if a.user == "" && f.ResourceName == nil {
 			return client.Usagef("select the ACLs to remove with --user, --topic, --group, --transactional-id or --cluster")
+		}
+		if *allow && !*deny {
+			f.PermissionType = kmsg.ACLPermissionTypeAllow
+		} else if *deny && !*allow {
+			f.PermissionType = kmsg.ACLPermissionTypeDeny
 		}
 		ops, err := parseOperations(args)
 		if len(args) == 0 {

@@ -171,7 +171,7 @@ func balancerPlan(b *operations.Balancer) command.Plan {
 
 func pinnedPart(topics operations.List[operations.PinnedTopic], done, what string) command.PlanPart {
 	part := command.NewPart("topics", "", done)
-	part.Title = count(topics.Total, "topic") + " with " + what + ", which stay where they are until you give --unpin"
+	part.Title = count(topics.Total, "topic") + " with " + what + ", which stay where they are until you unpin them"
 	for _, t := range topics.Items {
 		part.Note("%s: %s", t.Topic, count(t.Partitions, "partition"))
 	}

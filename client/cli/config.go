@@ -180,8 +180,12 @@ func (c *connection) changeConfig(cmd *cobra.Command, change func([]string) (con
 		return err
 	}
 	return c.admin(check, func(ctx context.Context, s *session, args []string) error {
-		changed := count(len(wanted.set)+len(wanted.unset), "setting")
-		notes := s.cluster.protectionNotes(r, wanted)
+		unchanged := s.cluster.notStored(ctx, r, wanted.unset)
+		if s.embedded != nil && len(unchanged) > 0 { // a script may repeat an unset, but a person expects a change
+			return client.Failf(client.ExitFailed, "%s", lines(unchanged))
+		}
+		changed := count(len(wanted.set)+len(wanted.unset)-len(unchanged), "setting")
+		notes := append(s.cluster.protectionNotes(r, wanted), unchanged...)
 		s.noteUnknownRacks(ctx, wanted.values)
 		if *dryRun {
 			part := command.NewPart(args[0], args[1], "could be changed")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -100,6 +101,36 @@ func (e configEntry) own(kind kmsg.ConfigResourceType) bool {
 	return false
 }
 
+// storedFor reports whether the cluster stores the value for exactly this resource, so that it can be unset there.
+func (e configEntry) storedFor(r resource) bool {
+	switch {
+	case r.kind != kmsg.ConfigResourceTypeBroker:
+		return e.own(r.kind)
+	case r.name == "":
+		return e.source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
+	return e.source == kmsg.ConfigSourceDynamicBrokerConfig
+}
+
+// overridden returns the value that the entry overrides, in the entry's unit. It needs a second synonym.
+func (e configEntry) overridden() *string {
+	s := e.synonyms[1]
+	if s.Value == nil || !strings.HasSuffix(e.Name, ".ms") {
+		return s.Value
+	}
+	return new(inMillis(s.Name, *s.Value))
+}
+
+// inMillis converts the value of a setting in minutes or hours. It returns other values unchanged.
+func inMillis(key, value string) string {
+	unit := map[string]int64{".minutes": 60_000, ".hours": 3_600_000}[path.Ext(key)]
+	n, err := strconv.ParseInt(value, 10, 32)
+	if unit == 0 || err != nil || n < 0 {
+		return value
+	}
+	return fmt.Sprint(n * unit)
+}
+
 // sourceNames are the display names of config sources.
 var sourceNames = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceDynamicTopicConfig:         "topic",
@@ -146,7 +177,7 @@ func checkBroker(ctx context.Context, cc *clusterClient, r resource) error {
 			return nil
 		}
 	}
-	return client.Failf(client.ExitNotFound, "there is no broker %s; the cluster has brokers %s", r.name, ids(m.Brokers.NodeIDs()))
+	return client.Failf(client.ExitNotFound, "broker %s is down, or does not exist; the running brokers are %s", r.name, ids(m.Brokers.NodeIDs()))
 }
 
 // configValues returns the values of entries by name. A null value becomes "".
@@ -264,7 +295,7 @@ func planConfig(ctx context.Context, cc *clusterClient, r resource, change confi
 			after = new(shownValue(nil))
 		}
 		c := command.Change{What: key, Old: e.shown(), New: after}
-		if e.Name != "" && !e.own(r.kind) {
+		if e.Name != "" && !e.storedFor(r) {
 			c.Note = "from: " + e.Source
 		}
 		changes = append(changes, c)
@@ -272,10 +303,10 @@ func planConfig(ctx context.Context, cc *clusterClient, r resource, change confi
 	for _, key := range change.unset {
 		e := now[key]
 		c := command.Change{What: key, Old: e.shown(), New: e.shown(), Note: "not set"}
-		if e.Name != "" && e.own(r.kind) {
+		if e.storedFor(r) {
 			c.New, c.Note = nil, "the default"
 			if len(e.synonyms) > 1 {
-				c.New, c.Note = e.synonyms[1].Value, "from: "+sourceName(e.synonyms[1].Source)
+				c.New, c.Note = e.overridden(), "from: "+sourceName(e.synonyms[1].Source)
 			} else if d, ok := defaults[key]; ok {
 				c.New, c.Note = d.Value, "from: "+sourceName(d.Source)
 			}
@@ -283,6 +314,27 @@ func planConfig(ctx context.Context, cc *clusterClient, r resource, change confi
 		changes = append(changes, c)
 	}
 	return changes, nil
+}
+
+// notStored returns a sentence for each key that cannot be unset, because the resource only inherits it. It returns none if the user
+// may not read the settings.
+func (cc *clusterClient) notStored(ctx context.Context, r resource, keys []string) (reasons []string) {
+	if len(keys) == 0 {
+		return nil
+	}
+	entries, err := cc.describeConfig(ctx, r)
+	if err != nil {
+		return nil
+	}
+	for _, key := range keys {
+		switch i := slices.IndexFunc(entries, func(e configEntry) bool { return e.Name == key }); {
+		case i < 0:
+			reasons = append(reasons, fmt.Sprintf("%s is not set for %s", key, r))
+		case !entries[i].storedFor(r):
+			reasons = append(reasons, fmt.Sprintf("%s is not set for %s, and keeps its value (from: %s)", key, r, entries[i].Source))
+		}
+	}
+	return reasons
 }
 
 // topicDefaults returns the default topic settings, as far as the broker reveals them. It gets them by

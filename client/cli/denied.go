@@ -127,8 +127,8 @@ func flagValues(cmd *cobra.Command, name string) []string {
 // deniedTopics returns the topics, given as NAME or NAME:PARTITIONS, on which the broker does not confirm all operations.
 func deniedTopics(cc *clusterClient, given []string, ops string) (names []string) {
 	for _, text := range given {
-		name, _, _ := strings.Cut(text, ":")
-		names = append(names, name)
+		scope, _ := parseScope(text)
+		names = append(names, scope.topic)
 	}
 	ctx, cancel := cc.optional(cc.signals)
 	defer cancel()

@@ -80,9 +80,12 @@ type resetScope struct {
 	partitions []int32 // empty: all
 }
 
-// parseScope reads --topic: NAME or NAME:0,1,2.
+// parseScope reads --topic: NAME or NAME:0,1,2. A slash or a space may replace the colon, as in the output of commands.
 func parseScope(text string) (resetScope, error) {
-	topic, list, some := strings.Cut(text, ":")
+	topic, list, some := text, "", false
+	if i := strings.IndexAny(text, ":/ "); i >= 0 {
+		topic, list, some = text[:i], text[i+1:], true
+	}
 	scope := resetScope{topic: topic}
 	if topic == "" {
 		return scope, client.Usagef("--topic %s: give a topic, or topic:partition,...", text)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,7 +95,7 @@ func (cc *clusterClient) topicLosses(ctx context.Context, name string, change co
 		if !e.own(kmsg.ConfigResourceTypeTopic) {
 			inherited[e.Name] = deref(e.Value)
 		} else if own[e.Name] = deref(e.Value); len(e.synonyms) > 1 {
-			inherited[e.Name] = deref(e.synonyms[1].Value)
+			inherited[e.Name] = deref(e.overridden())
 		} else if defaultKeys[e.Name] != "" && slices.Contains(change.unset, e.Name) {
 			hidden = e.Name
 		}
@@ -238,12 +239,8 @@ func inherit(values map[string]string) map[string]string {
 	for key, from := range defaultKeys {
 		inherited[key] = values[from]
 	}
-	orInUnit := func(key string, ms int64) {
-		if n, err := strconv.ParseInt(values[key], 10, 32); err == nil && inherited[retention.Ms] == "" {
-			inherited[retention.Ms] = fmt.Sprint(n * ms)
-		}
+	for _, key := range []string{"log.retention.minutes", "log.retention.hours"} {
+		inherited[retention.Ms] = cmp.Or(inherited[retention.Ms], inMillis(key, values[key]))
 	}
-	orInUnit("log.retention.minutes", 60_000)
-	orInUnit("log.retention.hours", 3_600_000)
 	return inherited
 }

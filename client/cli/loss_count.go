@@ -29,6 +29,10 @@ func (cc *clusterClient) countLosses(ctx context.Context, limits retention.Limit
 	for i := range losses {
 		losses[i].EndsTiering = !limits.Tiered
 		losses[i].Compacts = min(limits.CompactionLagMs, limits.TombstoneMs) != retention.Unlimited
+		losses[i].BySegment = min(limits.Ms, limits.Bytes) != retention.Unlimited && losses[i].Records < losses[i].Of
+		if losses[i].BySegment && losses[i].Precision == command.Exact {
+			losses[i].Precision = command.AtMost
+		}
 	}
 	return losses
 }

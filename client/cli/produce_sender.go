@@ -168,10 +168,10 @@ func (s *sender) report(r *kgo.Record) error {
 // sendError describes why a record was not sent.
 func sendError(number int, r *kgo.Record, err error) error {
 	if errors.Is(err, kerr.MessageTooLarge) {
-		return client.Failf(client.ExitFailed,
+		return &client.Failure{Code: client.ExitFailed, Cause: err, Message: fmt.Sprintf(
 			"the batch of record %d, which has %d bytes, exceeds --max-message-bytes or the topic's max.message.bytes; "+
 				"if the record alone fits, give that limit with --max-message-bytes",
-			number, recordBytes(r))
+			number, recordBytes(r))}
 	}
 	return client.ResponseError("topic "+r.Topic, err, "")
 }

@@ -21,7 +21,8 @@ type Runner struct{}
 // embedded is one command that a Runner runs. The session finds it in the command's context.
 type embedded struct {
 	command.Target
-	plan command.Plan
+	plan   command.Plan
+	stderr strings.Builder
 }
 
 type embeddedKey struct{}
@@ -32,6 +33,11 @@ func (Runner) Plan(ctx context.Context, t command.Target, l command.Line) (comma
 	l.Flags = slices.DeleteFunc(slices.Clone(l.Flags), func(flag string) bool { return flag == executeFlag })
 	l.Flags = append(l.Flags, "--dry-run")
 	_, err := r.execute(ctx, l, "")
+	for line := range strings.Lines(r.stderr.String()) {
+		if warning, ok := strings.CutPrefix(line, "kserver: warning: "); ok && len(r.plan) > 0 {
+			r.plan[0].Warnings = append(r.plan[0].Warnings, strings.TrimSpace(warning))
+		}
+	}
 	return r.plan, err
 }
 
@@ -46,7 +52,7 @@ func (r *embedded) execute(ctx context.Context, l command.Line, input string) (s
 	root.AddCommand(Commands(nil)...)
 	var out bytes.Buffer
 	root.SetOut(&out)
-	root.SetErr(&out)
+	root.SetErr(&r.stderr)
 	root.SetIn(strings.NewReader(input))
 	root.SetArgs(l.Words())
 	err := root.ExecuteContext(context.WithValue(ctx, embeddedKey{}, r))

@@ -35,6 +35,14 @@ func newSession(signals context.Context, c *connection, cmd *cobra.Command) *ses
 	return s
 }
 
+// user returns the name with which the command logs in, or "".
+func (s *session) user() string {
+	if s.embedded != nil {
+		return s.embedded.User
+	}
+	return s.conn.User()
+}
+
 // run returns the RunE of a command that opens its own clients. A second signal ends the command
 // immediately.
 func (c *connection) run(do func(s *session, args []string) error) func(*cobra.Command, []string) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -69,19 +70,53 @@ func newTransactionListCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		lines := []transactionLine{}
+		open, err := describeOpen(ctx, s.cluster, listed)
+		if err != nil {
+			return err
+		}
+		type listedTransaction struct {
+			transactionLine
+			StartMs    *int64            `json:"start_ms,omitempty"`
+			Partitions []memberPartition `json:"partitions,omitempty"`
+		}
+		lines := []listedTransaction{}
 		for _, t := range listed.Sorted() {
-			lines = append(lines, transactionLine{t.TxnID, t.Coordinator, t.ProducerID, t.State})
+			d := open[t.TxnID]
+			lines = append(lines, listedTransaction{transactionLine{t.TxnID, t.Coordinator, t.ProducerID, t.State}, d.StartMs, d.Partitions})
 		}
 		return s.out.show(lines, func(w io.Writer) error {
 			rows := make([][]string, len(lines))
 			for i, t := range lines {
-				rows[i] = []string{t.ID, fmt.Sprint(t.Coordinator), fmt.Sprint(t.ProducerID), t.State}
+				rows[i] = []string{t.ID, fmt.Sprint(t.Coordinator), fmt.Sprint(t.ProducerID), t.State, "", ""}
+				if t.StartMs != nil {
+					rows[i][4], rows[i][5] = time.Since(time.UnixMilli(*t.StartMs)).Round(time.Second).String(), fmt.Sprint(len(t.Partitions))
+				}
 			}
-			return Table(w, "TRANSACTIONAL-ID COORDINATOR PRODUCER STATE", rows)
+			return Table(w, "TRANSACTIONAL-ID COORDINATOR PRODUCER STATE OPEN-FOR PARTITIONS", rows)
 		})
 	})
 	return cmd
+}
+
+// describeOpen describes the listed transactions that are still open.
+func describeOpen(ctx context.Context, cc *clusterClient, listed kadm.ListedTransactions) (map[string]transactionDescription, error) {
+	var ids []string
+	for id, t := range listed {
+		if t.State == "Ongoing" {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) == 0 { // without ids, kadm describes all
+		return nil, nil
+	}
+	described, err := cc.adm.DescribeTransactions(ctx, ids...)
+	open := make(map[string]transactionDescription)
+	for id, d := range described {
+		if d.Err == nil && d.State == "Ongoing" {
+			open[id] = newTransactionDescription(d)
+		}
+	}
+	return open, err
 }
 
 // transactionDescription is the output of transaction describe.
@@ -143,7 +178,11 @@ func describeTransaction(ctx context.Context, cc *clusterClient, id string) (t t
 	case d.Err != nil:
 		return t, client.ResponseError("transaction "+id, d.Err, "")
 	}
-	t = transactionDescription{
+	return newTransactionDescription(d), nil
+}
+
+func newTransactionDescription(d kadm.DescribedTransaction) transactionDescription {
+	t := transactionDescription{
 		transactionLine: transactionLine{d.TxnID, d.Coordinator, d.ProducerID, d.State},
 		ProducerEpoch:   d.ProducerEpoch, TimeoutMs: d.TimeoutMillis, Partitions: []memberPartition{},
 	}
@@ -155,7 +194,7 @@ func describeTransaction(ctx context.Context, cc *clusterClient, id string) (t t
 			t.Partitions = append(t.Partitions, memberPartition{topic.Topic, p})
 		}
 	}
-	return t, nil
+	return t
 }
 
 func (t *transactionDescription) print(w io.Writer) error {
@@ -227,7 +266,7 @@ func planAbort(ctx context.Context, cc *clusterClient, ids []string) (command.Pl
 			part.Remove(fmt.Sprintf("records in %s/%d", p.Topic, p.Partition), "open")
 		}
 		if t.StartMs != nil {
-			part.Note("It began at %s.", time.UnixMilli(*t.StartMs).Format(time.DateTime))
+			part.Note("It began at %s.", time.UnixMilli(*t.StartMs).UTC().Format(time.RFC3339))
 		}
 		part.Note("Consumers with read_committed will never see its records. Producer %d, epoch %d, is fenced until it restarts.", t.ProducerID, t.ProducerEpoch)
 		plan = append(plan, part)

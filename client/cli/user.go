@@ -182,6 +182,9 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 			return err
 		}
 		warnOfNodeUsers(ctx, s, args, "the password in their settings stays valid")
+		if own := s.user(); own != "" && slices.Contains(args, own) {
+			s.out.note("warning: you are logged in as %s: this locks you out, and only another administrator can add the user again", own)
+		}
 		if *dryRun {
 			return s.out.showDryRun(planUserRemove(ctx, s.cluster, users))
 		}

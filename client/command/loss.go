@@ -22,6 +22,8 @@ type Loss struct {
 	EndsTiering bool `json:"-"`
 	// Compacts is set if compaction removes some of the records.
 	Compacts bool `json:"-"`
+	// BySegment is set if some of the records may share a segment with records that stay.
+	BySegment bool `json:"-"`
 }
 
 // Precision says how well a Loss is known.
@@ -53,6 +55,10 @@ func (l Loss) String() string {
 	case l.Precision == Unknown:
 		return fmt.Sprintf("Topic %s may lose an unknown number of records: %s.", l.Topic, l.Cause)
 	}
-	return fmt.Sprintf("Topic %s loses %s%d of its %d records: %s.",
+	text := fmt.Sprintf("Topic %s loses %s%d of its %d records: %s.",
 		l.Topic, []string{"", "about ", "up to "}[l.Precision], l.Records, l.Of, l.Cause)
+	if l.BySegment {
+		text += " Retention deletes only whole segments, so a record stays readable until all of its segment is beyond the limit."
+	}
+	return text
 }

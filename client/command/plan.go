@@ -18,6 +18,8 @@ type PlanPart struct {
 	Changes []Change `json:"changes"`
 	// Notes describe side effects, such as the consumers that are affected.
 	Notes []string `json:"notes"`
+	// Warnings are those that the command prints to standard error. Only a Runner sets them, in the first part.
+	Warnings []string `json:"-"`
 	// Losses count the records that become eligible for deletion.
 	Losses []Loss `json:"losses,omitempty"`
 	// Undo says how a backup can undo a deletion, or is "".

@@ -13,7 +13,7 @@ type Runner interface {
 	// Plan returns what a command would change, and an error for what the cluster would refuse. A
 	// command on several resources can return both.
 	Plan(ctx context.Context, t Target, l Line) (Plan, error)
-	// Run runs a command with input as its standard input, and returns its output.
+	// Run runs a command with input as its standard input, and returns its standard output.
 	Run(ctx context.Context, t Target, l Line, input string) (output string, err error)
 }
 
@@ -21,6 +21,8 @@ type Runner interface {
 type Target struct {
 	// Client is connected to the cluster as the user for whom the command runs. It is not closed.
 	Client *kgo.Client
+	// User is that user's name, or "" without a login.
+	User string
 	// Timeout limits the command, like --timeout.
 	Timeout time.Duration
 }

@@ -30,7 +30,7 @@ func TestBalance(t *testing.T) {
 	c.start(2, "broker")
 	c.says("balancer: off. balancer.enable is false, so the balancer only reports its plan.\n1 move planned\n  replicas of t/",
 		words("cluster balance --dry-run")...)
-	c.says("until you give --unpin\n  pinned: 2 partitions\n", words("cluster balance --dry-run")...)
+	c.says("until you unpin them\n  pinned: 2 partitions\n", words("cluster balance --dry-run")...)
 	c.says("the balancer has nothing left to move\n", words("cluster balance")...)
 	moved := 0
 	c.eventually("each broker leads one partition", func(m kadm.Metadata) bool {

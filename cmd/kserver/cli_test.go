@@ -273,8 +273,10 @@ func TestTransactionCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list := "TRANSACTIONAL-ID  COORDINATOR  PRODUCER  STATE\n"
-	u.prints(fmt.Sprintf("%sx                 1            %d         Ongoing\n", list, id), "transaction", "list")
+	const list = "TRANSACTIONAL-ID  COORDINATOR  PRODUCER  STATE  OPEN-FOR  PARTITIONS\n"
+	if text, _ := u.run(exitOK, "transaction", "list"); !regexp.MustCompile(fmt.Sprintf(`\nx +1 +%d +Ongoing +\w+s +1\n$`, id)).MatchString(text) {
+		t.Error(text)
+	}
 	u.prints(list, "transaction", "list", "--state", "Empty,CompleteAbort")
 	text, _ := u.run(exitOK, "transaction", "describe", "x")
 	if !strings.Contains(text, fmt.Sprintf("producer     %d, epoch %d\n", id, epoch)) || !strings.Contains(text, "t      0\n") {
@@ -301,7 +303,7 @@ func TestClusterCommands(t *testing.T) {
 	if text, _ := u.run(exitOK, "cluster", "features", "-b", address); !strings.Contains(text, "metadata.version") {
 		t.Error(text)
 	}
-	u.fails(client.ExitNotFound, "there is no broker 7; the cluster has brokers 1", "config", "get", "broker", "7", "-b", address)
+	u.fails(client.ExitNotFound, "broker 7 is down, or does not exist; the running brokers are 1", "config", "get", "broker", "7", "-b", address)
 	u.fails(client.ExitNotFound, "there is no topic nope", "config", "get", "topic", "nope", "-b", address)
 }
 

@@ -51,16 +51,17 @@ func TestPreviewsCountTheLoss(t *testing.T) {
 		}
 	}
 	previews("config set topic forever retention.ms=7", "forever loses 10 of its 10 records: records older than 7 ms.")
-	previews("topic alter forever empty -c retention.ms=172800000", "forever loses 8 of its 10 records: records older than 2 days.")
-	previews("config unset topic forever retention.ms", "forever loses 5 of its 10 records: records older than 5 days.")
-	previews(apply+" --prune settings", "forever loses 5 of")
+	previews("topic alter forever empty -c retention.ms=172800000", "forever loses up to 8 of its 10 records: records older than 2 days. "+
+		"Retention deletes only whole segments")
+	previews("config unset topic forever retention.ms", "forever loses up to 5 of its 10 records: records older than 5 days.")
+	previews(apply+" --prune settings", "forever loses up to 5 of")
 	previews(apply+" --prune topics", "table loses 10 of its 10 records: the topic is deleted.")
 	previews("config set topic forever retention.bytes=3000", "forever loses about 7 of")
 	previews("config set topic forever cleanup.policy=compact", "forever loses up to 10 of")
 	previews("config set topic table cleanup.policy=compact,delete", "table loses 5 of")
 	previews("config unset topic table cleanup.policy", "table loses 5 of")
 	previews("config set topic table delete.retention.ms=5", "table loses up to 10 of its 10 records: tombstones")
-	previews("config set broker default log.retention.ms=86400000", "plain loses 3 of its 4")
+	previews("config set broker default log.retention.ms=86400000", "plain loses up to 3 of its 4")
 	previews("config set broker 1 log.retention.ms=7", "plain loses 4 of")
 	previews("topic delete-records plain --before 1", "plain loses 1 of its 4")
 	previews("config set topic table retention.ms=7", "")
@@ -73,6 +74,15 @@ func TestPreviewsCountTheLoss(t *testing.T) {
 	previews("config unset broker 1 log.retention.ms", "plain loses 4 of")
 	u.contains(exitOK, "topic alter plain -c retention.ms=7 --dry-run -o json", `"precision": "exact", "records": 4, "of": 4`)
 	u.contains(exitOK, "config set topic plain retention.ms=7", "1 setting changed", "warning: Topic plain loses 4 of")
+}
+
+func TestUnsetSaysWhatItChanges(t *testing.T) {
+	t.Parallel()
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("log.retention.hours", "120"))}}
+	u.run(exitOK, words("config set broker 1 log.retention.ms=7")...)
+	u.contains(exitOK, "config unset broker 1 log.retention.ms --dry-run", "7 -> 432000000")
+	u.contains(exitOK, "config unset broker 1 log.retention.ms", "1 setting changed")
+	u.contains(exitOK, "config unset broker 1 log.retention.ms", "0 settings changed", "keeps its value")
 }
 
 func TestLossOfAnOfflinePartitionIsUnknown(t *testing.T) {
