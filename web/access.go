@@ -16,6 +16,8 @@ type Caller struct {
 	Principal string
 	// Address is the peer of the TCP connection. Headers such as X-Forwarded-For are not trusted.
 	Address netip.Addr
+	// Mechanism is the SASL mechanism that has accepted the credentials, if one has.
+	Mechanism string
 }
 
 var (

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -33,7 +34,11 @@ type Cluster struct {
 const TokenMechanism = "OAUTHBEARER"
 
 // Credentials are a user's name and password, or a token. The zero value is the anonymous user.
-type Credentials struct{ User, Password, Token string }
+type Credentials struct {
+	User, Password, Token string
+	// Mechanism replaces that of the Cluster, because a user may have a password for only one mechanism.
+	Mechanism string
+}
 
 const (
 	// RequestTimeout limits one request to the cluster.
@@ -169,7 +174,7 @@ func (c *Clients[C]) options(user sender) []kgo.Opt {
 	if c.cluster.Dial != nil {
 		opts = append(opts, kgo.Dialer(c.cluster.Dial))
 	}
-	mechanism := c.cluster.Mechanism
+	mechanism := cmp.Or(user.Mechanism, c.cluster.Mechanism)
 	if user.Token != "" {
 		mechanism = TokenMechanism
 	}

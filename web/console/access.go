@@ -4,12 +4,17 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/internal/lag"
 )
 
 // query runs a command that lists something, and parses its JSON output.
@@ -74,6 +79,9 @@ func (r aclRow) Kind() string { return strings.ReplaceAll(r.Resource, "_", "-") 
 func showACLs(v *visit) (any, error) {
 	v.Title, v.Tabs = "ACLs", accessTabs()
 	rows, err := query[aclRow](v, "acl list")
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -139,6 +147,16 @@ type transactionRow struct {
 	Coordinator int32
 	Producer    int64 `json:"producer_id"`
 	State       string
+	StartMs     *int64 `json:"start_ms"`
+	Partitions  []lag.TopicPartition
+}
+
+// Age returns for how long the transaction has been open, or a negative value.
+func (r transactionRow) Age() time.Duration {
+	if r.StartMs == nil {
+		return lag.Unknown
+	}
+	return max(0, time.Since(time.UnixMilli(*r.StartMs)))
 }
 
 // Open reports whether the transaction is ongoing, and so can be aborted.
@@ -153,6 +171,8 @@ func showTransactions(v *visit) (any, error) {
 	return newList(v.URL, rows, func(r transactionRow) string { return r.ID + " " + r.State }, []sorting[transactionRow]{
 		{"id", column{Name: "Transactional id"}, func(a, b transactionRow) int { return strings.Compare(a.ID, b.ID) }},
 		{"state", column{Name: "State"}, func(a, b transactionRow) int { return strings.Compare(a.State, b.State) }},
+		{"age", column{Name: "Open for", Number: true}, func(a, b transactionRow) int { return cmp.Compare(a.Age(), b.Age()) }},
+		{"", column{Name: "Partitions"}, nil},
 		{"producer", column{Name: "Producer id", Number: true},
 			func(a, b transactionRow) int { return cmp.Compare(a.Producer, b.Producer) }},
 		{"coordinator", column{Name: "Coordinator", Number: true},

@@ -44,19 +44,20 @@ type connection struct {
 	bulk    *kgo.Client
 	bulkLag *lag.Tracker
 
-	metadata    web.Cache[*metadata]
-	status      web.Cache[status]
-	links       web.Cache[[]operations.LinkStatus]
-	histories   web.Cache[histories]
-	storage     web.Cache[*storage]
-	groups      web.Cache[[]groupLine]
-	consumption web.Cache[consumption]
-	volumes     web.Cache[map[string]volume]
-	slowness    web.Cache[slowness]
-	traffic     web.Cache[traffic[string]]
-	rates       rateMeter
-	partitions  atomic.Int64 // partition count in the latest metadata
-	schemas     records.Schemas
+	metadata     web.Cache[*metadata]
+	status       web.Cache[status]
+	links        web.Cache[[]operations.LinkStatus]
+	histories    web.Cache[histories]
+	storage      web.Cache[*storage]
+	groups       web.Cache[[]groupLine]
+	consumption  web.Cache[consumption]
+	volumes      web.Cache[map[string]volume]
+	slowness     web.Cache[slowness]
+	traffic      web.Cache[traffic[string]]
+	transactions web.Cache[[]transactionRow] // the open ones
+	rates        rateMeter
+	partitions   atomic.Int64 // partition count in the latest metadata
+	schemas      records.Schemas
 }
 
 func newConnection(opts ...kgo.Opt) (*connection, error) {
@@ -129,4 +130,5 @@ func (c *connection) invalidate() {
 	c.groups.Invalidate()
 	c.consumption.Invalidate()
 	c.volumes.Invalidate()
+	c.transactions.Invalidate()
 }

@@ -14,7 +14,7 @@
 //     .Data in the template. An error is shown as an error page; use problem() to word it yourself.
 //  2. Write templates/NAME.html with {{define "main"}}, starting with an h1. table.html has the
 //     shared parts of lists.
-//  3. Add a line to the table in pages.go.
+//  3. Add a line to the table in pages.go. With live(view), the whole page refreshes itself.
 //
 // Names of topics, groups and users are untrusted text. Put them in the query of a URL, as in
 // /topic?name={{.Name}}: html/template escapes them there, and names such as "." or "a/b" stay
@@ -31,7 +31,8 @@
 // A change without a plan, such as sending a message, is a func(v *visit) error in the changes table
 // in pages.go, and is served for POST. By then cross-site requests have been rejected, and the form
 // has been limited in size and parsed into v.form. Finish with v.done(path, notice), which redirects
-// to a page that shows the notice once. A returned error is shown as an error page.
+// to a page that shows the notice once. A returned error is shown as an error page. Put
+// {{template "once"}} into the form, so that a double click makes the change only once.
 //
 // # Tests
 //
@@ -49,6 +50,7 @@
 //	messages.go    message search; message.go shows a message, send.go sends a message
 //	send_schemas.go which schemas encode the message that is sent
 //	form.go        forms that run commands; forms.go defines them
+//	submission.go  one change for a form that is submitted twice
 //	access.go      lists of users, ACLs, quotas, transactions, controllers and features
 //	list.go        server-side search, sorting and pagination
 //	status.go      the cluster's status, which health.go, moves.go and brokers.go show

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -73,7 +74,16 @@ type option struct{ Value, Name string }
 // input holds the submitted values by field name.
 type input url.Values
 
-func (in input) get(name string) string { return strings.TrimSpace(url.Values(in).Get(name)) }
+func (in input) get(name string) string { return url.Values(in).Get(name) }
+
+// trim removes the white space around typed values. The values of a link stay exact: "ann " and "ann" are two users.
+func (in input) trim() {
+	for _, values := range in {
+		for i := range values {
+			values[i] = strings.TrimSpace(values[i])
+		}
+	}
+}
 
 // flags returns --name=value for each named field that is not empty.
 func (in input) flags(names ...string) (flags []string) {
@@ -162,12 +172,13 @@ type planPage struct {
 }
 
 type planPart struct {
-	Title  string
-	Rows   []planRow
-	More   int // number of omitted rows
-	Notes  []string
-	Losses []command.Loss
-	Undo   string
+	Title    string
+	Warnings []string
+	Rows     []planRow
+	More     int // number of omitted rows
+	Notes    []string
+	Losses   []command.Loss
+	Undo     string
 }
 
 type planRow struct{ What, Note, Before, After string }
@@ -178,7 +189,8 @@ const maxPlanRows = 100
 func planParts(plan command.Plan) (parts []planPart) {
 	for _, p := range plan {
 		title := strings.ToUpper(p.Title[:1]) + p.Title[1:] // the first word is not user input, so it is ASCII
-		part := planPart{Title: title, Notes: p.Notes, Losses: p.Losses, Undo: p.Undo, More: max(0, len(p.Changes)-maxPlanRows)}
+		part := planPart{Title: title, Warnings: p.Warnings, Notes: p.Notes, Losses: p.Losses, Undo: p.Undo}
+		part.More = max(0, len(p.Changes)-maxPlanRows)
 		for _, c := range p.Changes[:min(len(p.Changes), maxPlanRows)] {
 			row := planRow{What: c.What, Note: c.Note}
 			row.Before, row.After = c.Values()
@@ -254,7 +266,7 @@ func (f *form) renderForm(v *visit, in input, inputErr error) error {
 	return v.handler.render(v, status, "form", page)
 }
 
-// missingField is the error for a required field that is empty.
+// missingField is the error for a field that lacks a valid value.
 type missingField struct{ field, problem string }
 
 func (m missingField) Error() string { return m.problem }
@@ -264,6 +276,10 @@ func (f *form) incomplete(in input) error {
 	for _, d := range f.fields {
 		if d.required && in.get(d.name) == "" {
 			return missingField{d.name, "This field is required."}
+		}
+		offered := slices.ContainsFunc(d.options, func(o option) bool { return o.Value == in.get(d.name) })
+		if d.kind == choiceField && !offered { // a choice may become the name of a flag
+			return missingField{d.name, "Choose one of the options."}
 		}
 	}
 	if f.check != nil {
@@ -287,6 +303,20 @@ var errorFields = map[error][]string{
 
 var flagInMessage = lazy.Regexp(`--([a-z-]+)`)
 
+// adviceInMessage matches a flag that a message advises, but not one in a whole command.
+var adviceInMessage = lazy.Regexp(`(?:give|with) --[a-z-]+`)
+
+// reword replaces the flags in a command's advice by the labels of their fields.
+func (f *form) reword(message string) string {
+	return adviceInMessage().ReplaceAllStringFunc(message, func(advice string) string {
+		verb, name, _ := strings.Cut(advice, " --")
+		if i := slices.IndexFunc(f.fields, func(d field) bool { return d.name == name }); i >= 0 {
+			return strings.Replace(verb, "give", "use", 1) + " “" + f.fields[i].label + "”"
+		}
+		return advice
+	})
+}
+
 // blame returns the field that an error belongs to, or "", and the message to show.
 func (f *form) blame(err error) (name, message string) {
 	has := func(name string) bool {
@@ -303,7 +333,7 @@ func (f *form) blame(err error) (name, message string) {
 					message = reason
 				}
 			}
-			return match[1], message
+			return match[1], f.reword(message)
 		}
 	}
 	for cause, names := range errorFields {
@@ -312,7 +342,11 @@ func (f *form) blame(err error) (name, message string) {
 		}
 	}
 	if failure, ok := errors.AsType[*client.Failure](err); ok && failure.Code == client.ExitUsage {
-		return f.fields[len(f.fields)-1].name, message // the last field holds the value
+		for _, d := range slices.Backward(f.fields) { // the last field holds the value
+			if d.kind != checkField {
+				return d.name, message
+			}
+		}
 	}
 	return "", message
 }
@@ -320,7 +354,7 @@ func (f *form) blame(err error) (name, message string) {
 // errorMessage returns a command's own message for an error, or else the console's.
 func errorMessage(err error) string {
 	if failure, ok := errors.AsType[*client.Failure](err); ok && !errors.As(err, new(*command.Denied)) {
-		return failure.Error()
+		return strings.ReplaceAll(failure.Error(), "\nkserver: ", "; ")
 	}
 	return explain(err).message
 }
@@ -351,7 +385,7 @@ func (v *visit) shellCommand(line command.Line) string {
 	}
 	where = append(where, to.TLSFlags...)
 	if to.Mechanism != "" {
-		where = append(where, "--sasl="+strings.ToLower(to.Mechanism))
+		where = append(where, "--sasl="+strings.ToLower(cmp.Or(v.caller.Mechanism, to.Mechanism)))
 	}
 	line.Flags = append(where, line.Flags...)
 	return line.String()
@@ -363,6 +397,9 @@ func (f *form) send(v *visit) error {
 	if in.get("step") == "edit" {
 		return f.renderForm(v, in, nil)
 	}
+	if in.get("step") == "" {
+		in.trim()
+	}
 	if err := f.incomplete(in); err != nil {
 		return f.renderForm(v, in, err)
 	}
@@ -372,7 +409,7 @@ func (f *form) send(v *visit) error {
 // propose shows the plan, and runs the command if the user has confirmed exactly this plan.
 func (f *form) propose(v *visit, in input) error {
 	v.Title, v.section = f.titleFor(in), f.section
-	commands, target := v.handler.commands, command.Target{Client: v.cluster.Client, Timeout: viewTimeout}
+	commands, target := v.handler.commands, command.Target{Client: v.cluster.Client, User: v.user, Timeout: viewTimeout}
 	line := f.commandLine(in)
 	plan, err := commands.Plan(v.ctx, target, line)
 	v.auditDenial(err)
@@ -381,7 +418,7 @@ func (f *form) propose(v *visit, in input) error {
 	}
 	page := planPage{
 		Title: v.Title, Path: f.path, Parts: planParts(plan), Digest: plan.Digest(), Command: v.shellCommand(line), Login: v.user,
-		Secret: f.secret, Danger: f.final || slices.ContainsFunc(plan, func(p command.PlanPart) bool { return len(p.Losses) > 0 }),
+		Secret: f.secret, Danger: f.final || slices.ContainsFunc(plan, func(p command.PlanPart) bool { return len(p.Losses)+len(p.Warnings) > 0 }),
 	}
 	page.NeedsCA = slices.Equal(v.handler.cluster.TLSFlags, []string{"--tls"})
 	for _, d := range f.fields {
@@ -394,7 +431,7 @@ func (f *form) propose(v *visit, in input) error {
 		page.Undoable = slices.ContainsFunc(plan, func(p command.PlanPart) bool { return p.Undo != "" })
 	}
 	if err != nil {
-		page.Problem = errorMessage(err)
+		page.Problem = f.reword(errorMessage(err))
 		return v.handler.render(v, http.StatusConflict, "plan", page)
 	}
 	if v.Method != http.MethodPost || in.get("step") != "do" {
@@ -402,7 +439,7 @@ func (f *form) propose(v *visit, in input) error {
 	}
 	secret := url.Values(in).Get("secret")
 	page.Outdated = in.get("plan") != page.Digest
-	page.Mistyped = page.Type != "" && in.get("typed") != page.Type
+	page.Mistyped = page.Type != "" && strings.TrimSpace(in.get("typed")) != strings.TrimSpace(page.Type)
 	page.NoSecret = f.secret != "" && secret == ""
 	if page.Outdated || page.Mistyped || page.NoSecret {
 		return v.handler.render(v, http.StatusUnprocessableEntity, "plan", page)

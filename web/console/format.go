@@ -1,6 +1,7 @@
 package console
 
 import (
+	"crypto/rand"
 	"fmt"
 	"html/template"
 	"strings"
@@ -28,6 +29,7 @@ var functions = template.FuncMap{
 	"ids":      ids,
 	"ms":       func(ms float64) string { return duration(ms / 1000) },
 	"plural":   func(n int, word string) string { return english.Plural(n, word, "") },
+	"random":   rand.Text,
 	"rate":     perSecond.text,
 	"sentence": sentence,
 	"samePage": func(a, b string) bool {

@@ -2,7 +2,9 @@ package console
 
 import (
 	"net/url"
+	"slices"
 	"strings"
+	"time"
 
 	"kserver/client"
 )
@@ -55,9 +57,10 @@ var forms = []*form{
 		fields: []field{
 			{name: "topic", label: "Topic", required: true}, partitionList,
 			{name: "to", label: "New replicas", help: "Broker ids, such as 2,3,4. The first is the preferred leader.", required: true},
+			force,
 		},
 		line: func(in input) (flags, args []string) {
-			return append(in.numberLists("partition", "to"), "--no-wait"), []string{in.get("topic")}
+			return slices.Concat(in.numberLists("partition", "to"), in.switches("force"), []string{"--no-wait"}), []string{in.get("topic")}
 		},
 		next: func(input) string { return "/moves" },
 	},
@@ -106,13 +109,13 @@ var forms = []*form{
 		fields: []field{
 			{name: "group", label: "Group", required: true},
 			{name: "topic", label: "Topic",
-				help: "A topic, or some of its partitions, as in orders:0,3. Leave empty for all topics for which the group has offsets."},
+				help: "A topic, or some of its partitions, as in orders/0,3. Leave empty for all topics for which the group has offsets."},
 			{name: "to", label: "Reset to", kind: choiceField, required: true, options: []option{
 				{"earliest", "The earliest offset"}, {"latest", "The latest offset: only new records"}, {"offset", "An offset"},
 				{"datetime", "A time"}, {"shift-by", "Shift by N records (negative: back)"},
 			}},
 			{name: "value", label: "Offset, time or number of records",
-				help: "Write a time as 2024-05-31T12:00:00Z, or as 90m for 90 minutes ago. Without a zone, it is the server's local time."},
+				help: "Write a time as 2024-05-31 12:00, or as 90m for 90 minutes ago. Without a zone, it is UTC."},
 		},
 		line: func(in input) (flags, args []string) {
 			flags = in.flags("topic")
@@ -124,14 +127,19 @@ var forms = []*form{
 				flags = append(flags, "--to-"+to)
 			case "shift-by":
 				flags = append(flags, "--shift-by="+client.PlainNumber(in.get("value")))
+			case "offset":
+				flags = append(flags, "--to-offset="+client.PlainNumber(in.get("value")))
 			default:
-				flags = append(flags, "--to-"+to+"="+client.PlainNumber(in.get("value")))
+				flags = append(flags, "--to-datetime="+withZone(in.get("value")))
 			}
 			return append(flags, "--execute"), []string{in.get("group")}
 		},
 		check: func(in input) (field, problem string) {
-			if to := in.get("to"); in.get("value") == "" && to != "earliest" && to != "latest" {
+			switch needsValue := in.get("to") != "earliest" && in.get("to") != "latest"; {
+			case needsValue && in.get("value") == "":
 				return "value", "Enter an offset, a time or a number of records."
+			case !needsValue && in.get("value") != "":
+				return "to", "Choose whether the value below is an offset, a time or a number of records, or remove it."
 			}
 			return "", ""
 		},
@@ -191,11 +199,17 @@ var forms = []*form{
 		about: "Removes all ACLs that match these fields.",
 		fields: []field{
 			{name: "user", label: "User", help: "Leave empty for all users."},
-			{name: "host", label: "Host", help: "Leave empty for all hosts."},
+			{name: "host", label: "Host", help: "* for the ACLs that apply to any host. Leave empty to remove those of single hosts too."},
+			{name: "permission", label: "Permission", kind: choiceField,
+				options: []option{{"", "Allow and deny"}, {"allow", "Allow"}, {"deny", "Deny"}}},
 			aclKind, aclName, aclPrefixed, aclOperations(false),
 		},
 		line: func(in input) (flags, args []string) {
-			return append(in.flags("user", "host"), in.aclResource()...), in["operation"]
+			flags = append(in.flags("user", "host"), in.aclResource()...)
+			if permission := in.get("permission"); permission != "" {
+				flags = append(flags, "--"+permission)
+			}
+			return flags, in["operation"]
 		},
 		check: func(in input) (field, problem string) {
 			if in.get("user") == "" {
@@ -227,9 +241,9 @@ var forms = []*form{
 		subject: "node",
 		about: "Reassigns this node's replicas to the other brokers, in the background. " +
 			"In a kserver cluster, the node then gets no new partitions until you remove it or cancel the drain.",
-		fields: []field{nodeNumber, fewerReplicas},
+		fields: []field{nodeNumber, fewerReplicas, force},
 		line: func(in input) (flags, args []string) {
-			return append(in.switches("fewer-replicas"), "--no-wait"), []string{in.get("node")}
+			return append(in.switches("fewer-replicas", "force"), "--no-wait"), []string{in.get("node")}
 		},
 		next: func(input) string { return "/brokers" },
 	},
@@ -247,8 +261,11 @@ var forms = []*form{
 		fields: []field{
 			nodeNumber,
 			{name: "mode", label: "Maintenance", kind: choiceField, required: true, options: []option{{"on", "On"}, {"off", "Off"}}},
+			force,
 		},
-		line: func(in input) (flags, args []string) { return nil, []string{in.get("node"), in.get("mode")} },
+		line: func(in input) (flags, args []string) {
+			return in.switches("force"), []string{in.get("node"), in.get("mode")}
+		},
 		next: func(input) string { return "/brokers" },
 	},
 	{
@@ -256,9 +273,9 @@ var forms = []*form{
 		named: "Decommission node {node}", subject: "node", final: true,
 		about: "Moves this node's replicas to the other brokers, in the background. When the node is drained, stop it and " +
 			"decommission it again: that removes it from the voters and unregisters it.",
-		fields: []field{nodeNumber, fewerReplicas},
+		fields: []field{nodeNumber, fewerReplicas, force},
 		line: func(in input) (flags, args []string) {
-			return append(in.switches("fewer-replicas"), "--no-wait"), []string{in.get("node")}
+			return append(in.switches("fewer-replicas", "force"), "--no-wait"), []string{in.get("node")}
 		},
 		next: func(input) string { return "/brokers" },
 	},
@@ -316,6 +333,7 @@ var (
 	fewerReplicas = field{
 		name: "fewer-replicas", label: "Reduce the replication factor if no other broker can take a replica", kind: checkField,
 	}
+	force         = field{name: "force", label: "Accept the risks", kind: checkField}
 	partitionList = field{name: "partition", label: "Partitions", help: "Such as 0,3. Leave empty for all partitions."}
 	nodeNumber    = field{name: "node", label: "Node id", kind: numberField, required: true}
 
@@ -347,6 +365,14 @@ func quotaOptions() (options []option) {
 		options = append(options, option{q.Key, q.Meaning})
 	}
 	return options
+}
+
+// withZone adds the console's zone, UTC, to a date. A command would read it in the zone of its machine.
+func withZone(text string) string {
+	if t, ok := client.ParseDate(strings.TrimPrefix(text, "@"), time.UTC); ok {
+		return t.Format(time.RFC3339Nano)
+	}
+	return text
 }
 
 func aclHasResource(in input) (field, problem string) {

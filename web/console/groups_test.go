@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"strings"
@@ -10,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/internal/lag"
 	"kserver/internal/testkit"
+	"kserver/web"
 )
 
 // TestGroups checks that a group's lag is shown in records and in time, for any group name.
@@ -105,4 +108,38 @@ func TestDeniedAssignment(t *testing.T) {
 	}
 	b.await("/groups", "<small>assignment unknown</small>")
 	b.await("/topic?name=open", "<small>assignment unknown</small>")
+}
+
+func TestAnOpenTransactionIsShownWhereItBlocks(t *testing.T) {
+	b := open(t)
+	b.kserver("topic create t other --partitions=1")
+	b.kserver("group reset-offsets blocked --topic=t --to-earliest --execute")
+	b.kserver("group reset-offsets free --topic=other --to-earliest --execute")
+	b.transact("pay")
+	const partition = `<a href="/topic?name=t">t</a>/0`
+	shows(t, b.get(http.StatusOK, "/transactions"), "Open for", "</td><td>"+partition)
+	b.await("/group?name=blocked", `<a href="/transactions?q=pay">pay</a> has been open for`, " in "+partition)
+	lacks(t, b.get(http.StatusOK, "/group?name=free"), "has been open")
+}
+
+// stalledNode reports that the record at offset 0 of t/0 has waited for ten minutes.
+type stalledNode struct{ Node }
+
+func (stalledNode) GroupLag(_ context.Context, f func(*lag.GroupLag)) error {
+	waiting := lag.Lag{TopicPartition: lag.TopicPartition{Topic: "t"}, Records: 2, Behind: time.Hour, Stalled: 10 * time.Minute}
+	f(&lag.GroupLag{Group: lag.Group{Name: "g"}, Lags: []lag.Lag{waiting}})
+	return nil
+}
+
+func TestAStuckGroupIsMarkedAtTheFirstLook(t *testing.T) {
+	broker, _, _ := startBroker(t, "num.partitions", "1")
+	address := addressOf(broker, "PLAINTEXT")
+	b := browse(t, address, Config{Cluster: web.Cluster{Seeds: []string{address}}, Node: stalledNode{brokerNode{broker}}})
+	old := time.Now().Add(-time.Hour)
+	b.produce(&kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old})
+	b.kserver("group reset-offsets g --topic=t --to-earliest --execute")
+	b.console.handler.lagHistory.sampleLag(t.Context(), time.Now())
+	shows(t, b.get(http.StatusOK, "/group?name=g"), "stuck for 10 min")
+	b.kserver("group reset-offsets g --topic=t --to-offset=1 --execute")
+	lacks(t, b.get(http.StatusOK, "/group?name=g"), "stuck for 10 min")
 }

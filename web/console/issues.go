@@ -22,12 +22,15 @@ type issue struct {
 
 // issues lists the problems in the cluster's status, and adds warnings that do not make a cluster
 // unhealthy. Critical issues come first. disks is nil if it is unknown.
-func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow) (list []issue) {
+func (v *visit) issues(s status, disks *storage, groups []groupRow) (list []issue) {
 	add := func(critical bool, path, link, format string, args ...any) {
 		list = append(list, issue{critical, fmt.Sprintf(format, args...), path, link})
 	}
-	if !s.Health.Healthy {
-		add(s.unavailable(), "/health", "Health", "%s", sentence(strings.Join(s.Health.Problems, "; ")))
+	for _, problem := range s.Health.Problems {
+		add(s.unavailable(), "/health", "Health", "%s", sentence(problem))
+	}
+	for _, warning := range s.Health.Warnings {
+		add(false, "/health", "Health", "%s", sentence(warning))
 	}
 	if n := s.Repairs.Total; n > 0 {
 		add(false, "/moves", "Repairs", "Damage was found in %s.", english.Plural(n, "replica", ""))
@@ -39,10 +42,6 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 		if n.State == operations.InMaintenance {
 			add(false, "/brokers", "Brokers", "Node %d is in maintenance.", n.ID)
 		}
-	}
-	if n, brokers := singleReplicas(m), len(s.Brokers()); n > 0 && brokers > 1 {
-		add(false, "/topics?internal=1&sort=replicas", "Topics", "%s not replicated, and will be offline whenever the broker is down. "+
-			"To add replicas: kserver topic alter --all --replicas %d", partitionsAre(n), min(brokers, 3))
 	}
 	if disks != nil {
 		for _, d := range disks.Dirs {
@@ -95,20 +94,6 @@ func (v *visit) issues(m *metadata, s status, disks *storage, groups []groupRow)
 	})
 	return list
 }
-
-// singleReplicas counts the partitions with one replica.
-func singleReplicas(m *metadata) (n int) {
-	for _, t := range m.Topics {
-		for _, p := range t.Partitions {
-			if len(p.Replicas) == 1 {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-func partitionsAre(n int) string { return english.Plural(n, "partition is", "partitions are") }
 
 // saturated describes a saturated resource, given the broker's name for it.
 func saturated(resource string) string {

@@ -38,13 +38,16 @@ func (h *handler) credentials(r *http.Request) (web.Credentials, web.Caller, err
 		return web.Credentials{}, callerOf(r, ""), nil
 	}
 	if user, ok := h.sessions.Find(r, r.Header.Get(liveHeader) == ""); ok {
-		return user, callerOf(r, user.User), nil
+		caller := callerOf(r, user.User)
+		caller.Mechanism = user.Mechanism
+		return user, caller, nil
 	}
 	user := web.HeaderCredentials(r)
 	if user == (web.Credentials{}) {
 		return user, web.Caller{}, web.ErrUnauthenticated
 	}
 	caller, err := h.gate.Verify(r.Context(), r, user)
+	user.Mechanism = caller.Mechanism
 	return user, caller, err
 }
 
@@ -93,7 +96,7 @@ func (h *handler) login(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBytes)
 	user := web.Credentials{User: r.PostFormValue("user"), Password: r.PostFormValue("password")}
 	next := r.PostFormValue("next")
-	if err := h.authenticate(r, user); err != nil {
+	if err := h.authenticate(r, &user); err != nil {
 		form := loginForm{Next: next, User: user.User, Problem: explain(err).message}
 		if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, web.ErrUnauthenticated) {
 			form.Problem = "Wrong user name or password."
@@ -105,16 +108,19 @@ func (h *handler) login(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, web.LocalPath(next), http.StatusSeeOther)
 }
 
-func (h *handler) authenticate(r *http.Request, user web.Credentials) error {
+// authenticate checks a password, and sets the mechanism with which it is valid.
+func (h *handler) authenticate(r *http.Request, user *web.Credentials) error {
 	if user.User == "" {
 		return problem(http.StatusForbidden, "Enter a user name.")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
 	defer cancel()
-	if _, err := h.gate.Verify(ctx, r, user); err != nil {
+	caller, err := h.gate.Verify(ctx, r, *user)
+	if err != nil {
 		return err
 	}
-	return h.clients.Authenticate(ctx, user)
+	user.Mechanism = caller.Mechanism
+	return h.clients.Authenticate(ctx, *user)
 }
 
 func (h *handler) logout(w http.ResponseWriter, r *http.Request) {

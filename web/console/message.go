@@ -26,6 +26,8 @@ type messagePage struct {
 	// JSON is the message in the format of kserver produce --input json, or "" if it is too long to
 	// show.
 	JSON string
+	// To is the topic in the form that sends the message again, and Problem is why that has failed.
+	To, Problem string
 }
 
 type messageHeader struct {
@@ -34,6 +36,16 @@ type messageHeader struct {
 }
 
 func (m messagePage) Moment() string { return moment(m.Time) }
+
+// Withheld says why the message cannot be sent again, or returns "".
+func (m messagePage) Withheld() string { return withheld[m.Outcome] }
+
+// withheld explains the outcomes. A copy of such a message would reach consumers that must not see it.
+var withheld = map[records.Outcome]string{
+	records.Aborted: "The transaction of this message was aborted. Consumers with read_committed never see it, so it cannot be sent again.",
+	records.Pending: "The transaction of this message, or an earlier one, is still open. Until that ends, consumers with read_committed " +
+		"do not see the message, and it cannot be sent again.",
+}
 
 // Around returns the URL that lists the partition's messages, starting with this message.
 func (m messagePage) Around() string {
@@ -93,32 +105,29 @@ func showMessage(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newMessagePage(v, topic, r)
+}
+
+func newMessagePage(v *visit, topic string, r *records.Record) (messagePage, error) {
 	v.Title = fmt.Sprintf("Message %d of %s/%d", r.Offset, topic, r.Partition)
 	v.Tabs = topicTabs(topic)
-	m := messagePage{Record: r, Topic: topic}
+	m := messagePage{Record: r, Topic: topic, To: topic}
 	m.Key, m.Value = r.Show(topic, v.messageSchemas())
-	truncate(&m.Key)
-	truncate(&m.Value)
+	m.Key.Truncate(maxPageText)
+	m.Value.Truncate(maxPageText)
 	for _, h := range r.Headers {
 		shown := payload.Header(h.Value)
-		truncate(&shown)
+		shown.Truncate(maxPageText)
 		m.Headers = append(m.Headers, messageHeader{h.Name, shown})
 	}
 	text, err := recordtext.AppendJSON(nil, r.Kafka(topic))
 	if err != nil {
-		return nil, err
+		return m, err
 	}
 	if len(text) <= maxPageText {
 		m.JSON = string(text)
 	}
 	return m, nil
-}
-
-// truncate limits a text to maxPageText.
-func truncate(s *payload.Shown) {
-	if len(s.Text) > maxPageText {
-		s.Text, s.Cut = strings.ToValidUTF8(s.Text[:maxPageText], ""), true
-	}
 }
 
 // downloadMessage sends a part of a message as a file.

@@ -153,9 +153,7 @@ type shownText struct {
 func newShownText(s payload.Shown) shownText {
 	out := shownText{Shown: s}
 	out.Line, out.Folds = oneLine(s.Text)
-	if len(s.Text) > listedText {
-		out.Text, out.Cut = strings.ToValidUTF8(s.Text[:listedText], ""), true
-	}
+	out.Truncate(listedText)
 	out.Folds = out.Folds || s.Cut || s.Problem != ""
 	return out
 }
@@ -210,9 +208,9 @@ func showMessages(v *visit) (any, error) {
 	if s.OldestFirst() {
 		other = "new"
 	}
-	s.Other = s.with("order", other, "at", s.Begin, "from", "")
+	s.Other = s.with("order", other, "at", s.Begin)
 	if !s.Whole || s.OldestFirst() { // newer records may come at any time
-		s.More = s.with("at", s.Next, "from", "")
+		s.More = s.with("at", s.Next)
 	}
 	if s.OldestFirst() && s.Whole {
 		s.Live = s.More
@@ -268,4 +266,4 @@ func (s messageSearch) with(pairs ...string) string {
 // Moment returns the message's timestamp, with milliseconds.
 func (r messageRow) Moment() string { return moment(r.Time) }
 
-func moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") }
+func moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000 UTC") }

@@ -146,6 +146,7 @@ func TestSendMessageWithSchemas(t *testing.T) {
 			Value: fmt.Appendf(nil, `{"id":%d,"schemaType":%q,"schema":%q}`, id, schemaType, text),
 		}
 	}
+	b.kserver("topic create orders bills")
 	deleted := version("orders-value", 2, 3, "AVRO", `"int"`)
 	b.produce(
 		version("orders-key", 1, 1, "AVRO", `"string"`),

@@ -14,6 +14,7 @@ type overview struct {
 	Partitions int
 	Size       int64 // of all replicas, -1 if unknown
 	Groups     int   // -1 if unknown
+	LagKnown   bool
 	LinkCount  int
 	Problems   []issue
 	Slowness   slowness
@@ -37,12 +38,13 @@ func showOverview(v *visit) (any, error) {
 		groups            []groupRow
 		noDisks, noGroups error // a user without access to these still sees the rest
 		metrics           clusterPlots
+		lagKnown          bool
 		links             int
 		slow              slowness
 		requests          sync.WaitGroup
 	)
 	requests.Go(func() { disks, noDisks = v.cluster.Storage(v.ctx) })
-	requests.Go(func() { groups, _, noGroups = v.groups(m) })
+	requests.Go(func() { groups, lagKnown, noGroups = v.groups(m) })
 	requests.Go(func() { metrics = v.clusterPlots(m) })
 	requests.Go(func() { links = len(v.knownLinks(m)) })
 	requests.Go(func() { slow = v.cluster.Slowness(v.ctx, m, s) })
@@ -55,7 +57,7 @@ func showOverview(v *visit) (any, error) {
 		}
 	}
 	if noGroups == nil {
-		o.Groups = len(groups)
+		o.Groups, o.LagKnown = len(groups), lagKnown
 		slices.SortFunc(groups, func(a, b groupRow) int {
 			return cmp.Or(cmp.Compare(b.Lag.Behind, a.Lag.Behind), cmp.Compare(b.Lag.Records, a.Lag.Records))
 		})
@@ -65,6 +67,6 @@ func showOverview(v *visit) (any, error) {
 			}
 		}
 	}
-	o.Problems, o.Slowness, o.LinkCount = append(v.issues(m, s, disks, groups), slow.Issues...), slow, links
+	o.Problems, o.Slowness, o.LinkCount = append(v.issues(s, disks, groups), slow.Issues...), slow, links
 	return o, nil
 }

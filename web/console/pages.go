@@ -31,24 +31,24 @@ type page struct {
 
 // pages lists all read-only pages.
 var pages = []page{
-	{"/{$}", "overview", "/", showOverview},
-	{"/health", "health", "/health", showHealth},
+	{"/{$}", "overview", "/", live(showOverview)},
+	{"/health", "health", "/health", live(showHealth)},
 	{"/health/stop", "stop", "/health", showStop},
-	{"/moves", "moves", "/health", showMoves},
-	{"/links", "links", "/", showLinks},
-	{"/topics", "topics", "/topics", showTopics},
-	{"/topic", "topic", "/topics", showTopic},
+	{"/moves", "moves", "/health", live(showMoves)},
+	{"/links", "links", "/", live(showLinks)},
+	{"/topics", "topics", "/topics", live(showTopics)},
+	{"/topic", "topic", "/topics", live(showTopic)},
 	{"/topic/settings", "settings", "/topics", showTopicSettings},
-	{"/groups", "groups", "/groups", showGroups},
-	{"/group", "group", "/groups", showGroup},
-	{"/top", "top", "/top", showTop},
-	{"/top/brokers", "top_brokers", "/top", showTopBrokers},
-	{"/top/partitions", "top_partitions", "/top", showTopPartitions},
-	{"/top/batches", "top_batches", "/top", showTopBatches},
-	{"/top/past", "top_past", "/top", showTopPast},
-	{"/brokers", "brokers", "/brokers", showBrokers},
-	{"/cluster/metrics", "metrics", "/brokers", showMetrics},
-	{"/node", "node", "/brokers", showNode},
+	{"/groups", "groups", "/groups", live(showGroups)},
+	{"/group", "group", "/groups", live(showGroup)},
+	{"/top", "top", "/top", live(showTop)},
+	{"/top/brokers", "top_brokers", "/top", live(showTopBrokers)},
+	{"/top/partitions", "top_partitions", "/top", live(showTopPartitions)},
+	{"/top/batches", "top_batches", "/top", live(showTopBatches)},
+	{"/top/past", "top_past", "/top", live(showTopPast)},
+	{"/brokers", "brokers", "/brokers", live(showBrokers)},
+	{"/cluster/metrics", "metrics", "/brokers", live(showMetrics)},
+	{"/node", "node", "/brokers", live(showNode)},
 	{"/broker/settings", "settings", "/brokers", showBrokerSettings},
 	{"/messages", "messages", "/topics", showMessages},
 	{"/messages/send", "send", "/topics", showSend},
@@ -58,12 +58,21 @@ var pages = []page{
 	{"/message/json", "", "/topics", downloadMessage("json", ".json")},
 	{schemasPath, "schemas", schemasPath, showSubjects},
 	{"/schema", "schema", schemasPath, showSubject},
-	{"/transactions", "transactions", "/transactions", showTransactions},
+	{"/transactions", "transactions", "/transactions", live(showTransactions)},
 	{"/users", "users", "/users", showUsers},
 	{"/rules", "rules", "/users", showACLs},
 	{"/quotas", "quotas", "/users", showQuotas},
-	{"/controllers", "controllers", "/brokers", showControllers},
+	{"/controllers", "controllers", "/brokers", live(showControllers)},
 	{"/features", "features", "/brokers", showFeatures},
+}
+
+// live marks a page that static/live.js keeps current.
+func live(show view) view {
+	return func(v *visit) (any, error) {
+		data, err := show(v)
+		v.live = err == nil
+		return data, err
+	}
 }
 
 // changes holds the POST handlers that are not in forms, by path.
@@ -106,6 +115,7 @@ type handler struct {
 	sessions   *web.Sessions
 	commands   command.Runner
 	notices    notices
+	submitted  submissions
 	gate       Gate
 	schemas    Schemas     // nil without a registry
 	node       Node        // nil outside a broker
@@ -134,10 +144,10 @@ func newHandler(cfg Config) *handler {
 	}
 	for _, f := range forms {
 		mux.HandleFunc("GET "+f.path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, f.section, f.show) })
-		mux.HandleFunc("POST "+f.path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, f.section, f.send) })
+		mux.HandleFunc("POST "+f.path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, f.section, h.submitted.once(f.send)) })
 	}
 	for path, change := range changes {
-		mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, "", change) })
+		mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, "", h.submitted.once(change)) })
 	}
 	mux.HandleFunc("GET "+loginPath, h.showLogin)
 	mux.HandleFunc("POST "+loginPath, h.login)
@@ -179,7 +189,9 @@ type visit struct {
 	// Tabs links to related pages. The view may set it.
 	Tabs []link
 
-	section string
+	section    string
+	live       bool
+	submission *submission // nil for GET
 }
 
 // serve authenticates a request, parses its form, and calls do with the visit.
@@ -189,7 +201,11 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, section string, 
 		h.askForLogin(w, r, err)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
+	ctx := r.Context()
+	if r.Method == http.MethodPost { // a second click abandons the first request, which must not leave a change half made
+		ctx = context.WithoutCancel(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	v := &visit{Request: r, w: w, handler: h, ctx: ctx, caller: caller, section: section}
 	if h.loginRequired() {
@@ -253,6 +269,8 @@ type layout struct {
 	Here     string // path and query
 	User     string
 	Notice   string
+	Live     bool
+	Outage   string
 	Data     any
 }
 
@@ -261,7 +279,10 @@ func (h *handler) render(v *visit, status int, name string, data any) error {
 	var out bytes.Buffer
 	l := layout{
 		Title: v.Title, Sections: h.offered(sections), Section: v.section, Tabs: h.offered(v.Tabs), Here: v.URL.RequestURI(), User: v.user,
-		Notice: h.notices.take(v.URL.Query().Get("notice")), Data: data,
+		Notice: h.notices.take(v.URL.Query().Get("notice")), Live: v.live, Data: data,
+	}
+	if v.live || status != http.StatusOK {
+		l.Outage = v.outage()
 	}
 	if err := h.templates[name].ExecuteTemplate(&out, "layout", l); err != nil {
 		return err
@@ -285,6 +306,7 @@ func (v *visit) done(path, notice string) error {
 	if err != nil {
 		return err
 	}
+	v.submission.path, v.submission.notice = path, notice
 	v.cluster.invalidate()
 	query := at.Query()
 	query.Set("notice", v.handler.notices.put(notice))

@@ -59,7 +59,7 @@ func explain(err error) *failure {
 	if f, ok := errors.AsType[*client.Failure](err); ok {
 		switch cause := errors.Unwrap(f); {
 		case f.Code == client.ExitNotFound:
-			err = kerr.ResourceNotFound
+			return &failure{status: http.StatusNotFound, message: sentence(f.Error()), cause: err}
 		case cause != nil:
 			err = cause
 		}
@@ -87,7 +87,8 @@ func explain(err error) *failure {
 		return say(http.StatusGatewayTimeout, "The cluster did not respond in time. Try again; if this persists, check the broker log.")
 	}
 	if _, ok := errors.AsType[*net.OpError](err); ok || errors.Is(err, io.EOF) {
-		return say(http.StatusBadGateway, "The connection to the cluster failed: %s.", err)
+		return say(http.StatusBadGateway, "A broker that this page needs cannot be reached (%s). The Health page shows which nodes are down.",
+			client.Explain(err))
 	}
 	return say(http.StatusInternalServerError, "%s", err)
 }

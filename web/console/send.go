@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/client"
 	"kserver/client/command"
 	"kserver/client/records"
 	"kserver/client/records/payload"
@@ -25,10 +25,15 @@ type draft struct {
 	Tombstone                             bool // null value
 	KeyEncoding, ValueEncoding            encoding
 	Problem                               string
+	// OldKey and OldPartition are those of the message that is being edited, or "".
+	OldKey, OldPartition string
 	// Unknown says why the cluster's schemas could not be read.
 	Unknown string
 	Preview *draftPreview
 }
+
+// KeyHasLines reports whether the key needs a field of several lines.
+func (d draft) KeyHasLines() bool { return strings.Contains(d.Key, "\n") }
 
 // draftPreview is what consumers would read.
 type draftPreview struct{ Key, Value payload.Shown }
@@ -49,7 +54,8 @@ type draftHeader struct {
 func newDraft(v *visit) draft {
 	lines := strings.NewReplacer("\r\n", "\n") // browsers submit line breaks as CRLF
 	return draft{
-		Topic: v.form.Get("topic"), Partition: strings.TrimSpace(v.form.Get("partition")), Key: v.form.Get("key"),
+		Topic: v.form.Get("topic"), Partition: strings.TrimSpace(v.form.Get("partition")), Key: lines.Replace(v.form.Get("key")),
+		OldKey: lines.Replace(v.form.Get("old-key")), OldPartition: v.form.Get("old-partition"),
 		Value: lines.Replace(v.form.Get("value")), Headers: lines.Replace(v.form.Get("headers")), Tombstone: v.form.Get("tombstone") != "",
 	}
 }
@@ -66,16 +72,22 @@ func showSend(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Outcome != "" {
+		return nil, problem(http.StatusConflict, "%s", withheld[r.Outcome])
+	}
 	if !editable(r) {
 		return nil, problem(http.StatusConflict,
 			"This message contains binary data that a form would alter. Its page can send it again unchanged.")
 	}
 	d := draft{
-		Topic: topic, Partition: strconv.Itoa(int(r.Partition)), Key: string(r.Key), Value: string(r.Value), Tombstone: r.Value == nil,
+		Topic: topic, Key: string(r.Key), Value: string(r.Value), Tombstone: r.Value == nil,
+		OldKey: string(r.Key), OldPartition: strconv.Itoa(int(r.Partition)),
 	}
 	for _, h := range r.Headers {
 		d.Headers += h.Name + "=" + string(h.Value) + "\n"
 	}
+	v.form.Set("key-subject", "") // the text is the message's bytes, which no schema may encode again
+	v.form.Set("value-subject", "")
 	d.chooseSchemas(v)
 	return d, nil
 }
@@ -85,7 +97,7 @@ func editable(r *records.Record) bool {
 	text := func(b []byte) bool { return utf8.Valid(b) && !strings.ContainsAny(string(b), "\x00\r") }
 	ok := text(r.Key) && text(r.Value) && (r.Key == nil || len(r.Key) > 0) && len(r.Value) < maxFormBytes/4
 	for _, h := range r.Headers {
-		ok = ok && h.Value != nil && text(h.Value) && h.Name != "" && !strings.ContainsAny(h.Name, "=\n") &&
+		ok = ok && h.Value != nil && text(h.Value) && h.Name != "" && text([]byte(h.Name)) && !strings.ContainsAny(h.Name, "=\n") &&
 			!strings.Contains(string(h.Value), "\n")
 	}
 	return ok
@@ -118,6 +130,16 @@ func (d draft) produce(v *visit, r draftRecord) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	listed, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &d.Topic}}}).RequestWith(v.ctx, v.cluster.Client)
+	if err != nil {
+		return "", err
+	}
+	if len(listed.Topics) == 1 && listed.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return "", problem(http.StatusNotFound, "There is no topic %s.", d.Topic) // produce would create it
+	}
+	if d.Partition == "" && d.Key == d.OldKey { // its producer may choose partitions by another rule
+		d.Partition = d.OldPartition
+	}
 	line := command.Line{
 		Command: []string{"produce"}, Args: []string{d.Topic},
 		Flags: []string{"--input=json", "--output=json", "--partition=" + cmp.Or(d.Partition, "-1"),
@@ -125,6 +147,9 @@ func (d draft) produce(v *visit, r draftRecord) (string, error) {
 	}
 	output, err := v.handler.commands.Run(v.ctx, command.Target{Client: v.cluster.Client, Timeout: web.RequestTimeout}, line, string(input))
 	v.handler.gate.Changed(v.caller, "produce", d.Topic, err)
+	if errors.Is(err, kerr.MessageTooLarge) { // the command's advice is a flag
+		err = problem(http.StatusRequestEntityTooLarge, "The message exceeds max.message.bytes of the topic %s.", d.Topic)
+	}
 	return output, err
 }
 
@@ -147,28 +172,38 @@ func sendMessage(v *visit) error {
 			return d.sent(v, output)
 		}
 	}
-	d.Problem = err.Error()
-	if _, worded := errors.AsType[*client.Failure](err); !worded {
-		d.Problem = explain(err).message
-	}
+	d.Problem = errorMessage(err)
 	return v.handler.render(v, http.StatusUnprocessableEntity, "send", d)
 }
 
-// sendAgain produces a copy of a message, with the current time. In its own topic, the copy keeps the partition.
+// sendAgain sends a copy of a message. After a failure, it shows the message's page again.
 func sendAgain(v *visit) error {
 	v.section = "/topics"
 	topic, r, err := findMessage(v)
 	if err != nil {
 		return err
 	}
-	d, record := draft{Topic: cmp.Or(strings.TrimSpace(v.form.Get("to")), topic)}, draftRecord{Key: r.Key, Value: r.Value}
+	to := cmp.Or(strings.TrimSpace(v.form.Get("to")), topic)
+	failed := sendCopy(v, topic, r, to)
+	if failed == nil {
+		return nil
+	}
+	page, err := newMessagePage(v, topic, r)
+	if err != nil {
+		return err
+	}
+	page.To, page.Problem = to, errorMessage(failed)
+	return v.handler.render(v, explain(failed).status, "message", page)
+}
+
+// sendCopy produces a copy of a message, with the current time. In its own topic, the copy keeps the partition.
+func sendCopy(v *visit, topic string, r *records.Record, to string) error {
+	if r.Outcome != "" {
+		return problem(http.StatusConflict, "%s", withheld[r.Outcome])
+	}
+	d, record := draft{Topic: to}, draftRecord{Key: r.Key, Value: r.Value}
 	if d.Topic == topic {
 		d.Partition = strconv.Itoa(int(r.Partition))
-	} else if listed, err := v.cluster.Admin.ListTopics(v.ctx, d.Topic); err != nil &&
-		!errors.Is(err, kerr.TopicAuthorizationFailed) { // produce names the missing permission
-		return err
-	} else if errors.Is(listed[d.Topic].Err, kerr.UnknownTopicOrPartition) {
-		return problem(http.StatusNotFound, "There is no topic %s.", d.Topic) // produce would create it
 	}
 	for _, h := range r.Headers {
 		if !utf8.ValidString(h.Name) {
@@ -178,7 +213,7 @@ func sendAgain(v *visit) error {
 	}
 	output, err := d.produce(v, record)
 	if err != nil {
-		return problem(explain(err).status, "%s", errorMessage(err))
+		return err
 	}
 	if d.Topic != topic { // the user may not be allowed to read the copy
 		return v.done(messageAddress("/message", topic, r.Partition, r.Offset), "A copy was sent to "+d.Topic+".")

@@ -128,7 +128,7 @@ func (e encoding) preview(b []byte) payload.Shown {
 		known = onlySchema{e.schema}
 	}
 	shown := payload.Show(payload.Input{Bytes: b, Key: e.Part == "key"}, known)
-	truncate(&shown)
+	shown.Truncate(maxPageText)
 	return shown
 }
 

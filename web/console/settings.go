@@ -13,6 +13,7 @@ import (
 // settingRow is a setting with its value and meaning.
 type settingRow struct {
 	Name, Value string
+	Absent      string // why there is no value, or ""
 	Shown       string // the value in a readable unit, or "" if that adds nothing
 	Source      string
 	Own         bool // set explicitly, not a default
@@ -49,15 +50,21 @@ func listSettings(v *visit, kind, name string) (any, error) {
 		Name, Source, Doc string
 		Value             *string
 		ReadOnly          bool `json:"read_only"`
+		Sensitive         bool
 	}](v, "config get --all", kind, name)
 	if err != nil {
 		return nil, err
 	}
 	rows := make([]settingRow, 0, len(settings))
 	for _, s := range settings {
-		row := settingRow{Name: s.Name, Value: "hidden", Source: s.Source, Own: s.Source != "default", Fixed: s.ReadOnly, Doc: s.Doc}
-		if s.Value != nil {
+		row := settingRow{Name: s.Name, Source: s.Source, Own: s.Source != "default", Fixed: s.ReadOnly, Doc: s.Doc}
+		switch {
+		case s.Value != nil:
 			row.Value, row.Shown = *s.Value, humanValue(s.Name, *s.Value)
+		case s.Sensitive && row.Own:
+			row.Absent = "hidden"
+		default:
+			row.Absent = "not set"
 		}
 		rows = append(rows, row)
 	}

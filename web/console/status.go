@@ -113,6 +113,25 @@ func (v *visit) status() (*metadata, status, error) {
 	return m, s, err
 }
 
+// outage returns the problem of a cluster without an active controller, or "". Its metadata is frozen, and many requests fail, so every
+// page says it. It waits only briefly.
+func (v *visit) outage() string {
+	if v.cluster == nil || v.URL.Path == "/" || v.URL.Path == "/health" { // these list all problems
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(v.Context(), smallClusterWait) // v.ctx may have expired
+	defer cancel()
+	m, err := v.cluster.Metadata(ctx)
+	if err != nil {
+		return ""
+	}
+	s, err := v.cluster.Status(ctx, m)
+	if err != nil || !s.Leaderless() || s.Health.Healthy {
+		return ""
+	}
+	return sentence(s.Health.Problems[0])
+}
+
 // Complete reports whether the status has the balancer, the moves and the repairs.
 func (s status) Complete() bool { return s.Limited == "" && !s.Reduced }
 

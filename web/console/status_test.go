@@ -77,10 +77,11 @@ func TestTwoBrokers(t *testing.T) {
 	shows(t, b.get(http.StatusOK, "/balancer/run"), "planned", "kserver cluster balance")
 
 	stop()
-	b.await("/health", "The cluster is not healthy.", "Broker 2 is down.", "1 of 2",
-		`<a href="/topic?name=t">t</a> 0`, "last in-sync replica")
+	b.await("/health", "The cluster is not healthy.", "Broker 2 is down: start it", "kserver cluster decommission 2", "1 of 2",
+		`<a href="/topic?name=t">t</a>/0`, "last in-sync replica")
 	b.await("/brokers", `<span class="bad">down</span>`, "active controller")
-	b.await("/", "broker 2 is down")
+	b.await("/", "Broker 2 is down")
+	shows(t, b.get(http.StatusNotFound, "/broker/settings?id=2"), "Broker 2 is down, or does not exist")
 	shows(t, b.get(http.StatusOK, "/health/stop?node=1"), `<span class="bad">no</span>`)
 }
 
@@ -93,7 +94,7 @@ func TestDrainForms(t *testing.T) {
 	b.change("/node/drain/cancel", node, nil, "--cancel")
 	b.await("/brokers", `href="/node/drain?node=2"`)
 	stop()
-	b.await("/health", "Broker 2 is down.")
+	b.await("/health", "Broker 2 is down:")
 	b.change("/node/decommission", node, url.Values{"typed": {"2"}}, "could be decommissioned")
 	b.await("/health", "The cluster is healthy.", "1 of 1")
 }
@@ -104,8 +105,22 @@ func TestStatusWithoutController(t *testing.T) {
 		{ID: 2, Broker: true, Up: true, AsBroker: operations.RoleUp},
 	}}}
 	shows(t, render(t, "health", healthPage{status: s}), "<dt>Brokers up</dt><dd>unknown</dd>", "last known: up", ">none<")
-	shows(t, render(t, "brokers", brokersPage{status: s}), "last known: up", "may be out of date")
+	shows(t, render(t, "brokers", brokersPage{status: s}), "last known: up")
 	shows(t, render(t, "moves", newMovesPage(s, nil)), "none has responded")
+}
+
+func TestEveryPageNamesALostQuorum(t *testing.T) {
+	voter, _, stop := startBroker(t, "node.id", "1", "process.roles", "broker,controller", "controller.listener.names", "CONTROLLER",
+		"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0")
+	second, cfg, _ := startBroker(t, "node.id", "2", "process.roles", "broker", "controller.listener.names", "CONTROLLER",
+		"listeners", "PLAINTEXT://127.0.0.1:0", "controller.quorum.bootstrap.servers", addressOf(voter, "CONTROLLER"),
+		"controlled.shutdown.enable", "false")
+	b := consoleOf(t, second, cfg)
+	b.await("/health", "2 of 2")
+	stop()
+	for _, path := range []string{"/health", "/topics", "/brokers"} {
+		b.await(path, "may be out of date: a majority of the voters must run", "kserver cluster recover")
+	}
 }
 
 // render returns a page with the given data.

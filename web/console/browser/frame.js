@@ -33,7 +33,7 @@ const looks = [
 ];
 
 /**
- * Starts a broker with a console and a browser.
+ * Starts a broker with a console and a browser. The broker is not in UTC, and no page may depend on that.
  * @param {Record<string, string>} settings of the broker
  */
 export async function open(settings = {}) {
@@ -43,18 +43,22 @@ export async function open(settings = {}) {
 		listeners: "PLAINTEXT://127.0.0.1:0", "log.dirs": join(home, "data"), "console.listeners": "http://127.0.0.1:0",
 		"group.initial.rebalance.delay.ms": "0", "log.flush.interval.messages": "1000", ...settings,
 	};
-	const broker = spawn(binary, Object.entries(all).flatMap(([key, value]) => ["--" + key, value]), { stdio: ["ignore", "pipe", "inherit"] });
-	let said = "";
-	/** @type {{bootstrap: string, url: string, registry?: string}} */
-	const at = await new Promise((resolve, reject) => {
+	/** @type {import("node:child_process").ChildProcessByStdio<null, import("node:stream").Readable, null>} */
+	let broker;
+	/** @returns {Promise<{bootstrap: string, url: string, registry?: string}>} */
+	const launch = () => new Promise((resolve, reject) => {
+		const args = Object.entries(all).flatMap(([key, value]) => ["--" + key, value]);
+		broker = spawn(binary, args, { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, TZ: "America/New_York" } });
+		let said = "";
 		broker.on("error", reject);
 		broker.on("exit", (code) => reject(new Error(`the broker ended with code ${code}`)));
 		broker.stdout.on("data", (data) => {
 			said += data;
-			const bootstrap = /^listening .*?PLAINTEXT:\/\/([^\s,]+)/m.exec(said), url = /^console +(\S+)$/m.exec(said);
+			const bootstrap = /^listening .*?\bPLAINTEXT:\/\/([^\s,]+)/m.exec(said), url = /^console +(\S+)$/m.exec(said);
 			if (bootstrap && url) resolve({ bootstrap: bootstrap[1], url: url[1], registry: /^registry +(\S+)$/m.exec(said)?.[1] });
 		});
 	});
+	let at = await launch();
 	const browser = await chromium.launch({
 		executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
 		args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
@@ -117,6 +121,15 @@ export async function open(settings = {}) {
 		assert.deepEqual(trouble.splice(0), []);
 	}
 
+	/** Kills the broker, and returns a function that starts it again with the console at the same address. */
+	async function kill() {
+		const ended = once(broker, "exit");
+		broker.kill("SIGKILL");
+		await ended;
+		all["console.listeners"] = at.url;
+		return async () => void (at = await launch());
+	}
+
 	async function close() {
 		await browser.close();
 		const ended = once(broker, "exit");
@@ -125,5 +138,5 @@ export async function open(settings = {}) {
 		await rm(home, { recursive: true });
 	}
 
-	return { url: at.url, registry: at.registry, bootstrap: at.bootstrap, context, kserver, visit, inspect, close };
+	return { url: at.url, registry: at.registry, bootstrap: at.bootstrap, context, kserver, visit, inspect, kill, close };
 }

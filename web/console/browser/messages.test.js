@@ -90,3 +90,61 @@ test("new messages appear while somebody sends them", async () => {
 	await list.locator("summary", { hasText: "sent by hand" }).waitFor();
 	await list.getByRole("button", { name: "Stop" }).click();
 });
+
+/**
+ * Clicks a button twice, the second time while the response to the first click is still on its way.
+ * @param {import("playwright-core").Page} page
+ * @param {string} name
+ */
+async function clickTwice(page, name) {
+	const button = page.getByRole("button", { name, exact: true });
+	await button.scrollIntoViewIfNeeded();
+	const box = await button.boundingBox();
+	assert(box);
+	const click = () => page.mouse.click(box.x + 5, box.y + 5);
+	const handled = new Promise((resolve) => page.route("**/message**", (route) => resolve(route.fetch({ maxRedirects: 0 })), { times: 1 }));
+	await click();
+	await handled;
+	await click();
+	await page.getByText("Sent to partition").waitFor();
+}
+
+test("a double click sends once", async () => {
+	await site.kserver("topic", "create", "once", "--partitions", "1");
+	const page = await site.visit("/messages/send?topic=once");
+	await page.getByLabel("Value", { exact: true }).fill("x");
+	await clickTwice(page, "Send");
+	assert.equal(await site.kserver("consume", "once", "-e"), "x\n");
+	await page.reload(); // without the notice
+	await clickTwice(page, "Send again");
+	assert.equal(await site.kserver("consume", "once", "-e"), "x\nx\n");
+});
+
+test("an edited message keeps what was not touched", async () => {
+	await site.kserver("topic", "create", "edited", "--partitions", "2");
+	/** @param {string} key */
+	const resend = async (key) => {
+		const page = await site.visit("/messages/send?topic=edited&partition=1&offset=0");
+		if (key) await page.getByLabel("Key (optional)", { exact: true }).fill(key);
+		await page.getByRole("button", { name: "Send", exact: true }).click();
+		await page.getByText("Sent to partition").waitFor();
+	};
+	await site.kserver("produce", "edited", "--partition", "1", "--key", "\ntwo\nlines", "--value", "v");
+	await resend("");
+	assert.equal(await site.kserver("consume", "edited", "-p", "1", "-e", "--format", "%k;"), "\ntwo\nlines;\ntwo\nlines;");
+	await site.kserver("produce", "edited", "--key", "a", "--value", "v");
+	await resend("a");
+	assert.equal(await site.kserver("consume", "edited", "-p", "0", "-e", "--format", "%k;"), "a;a;");
+});
+
+test("a time that is copied from a message resets a group to that message", async () => {
+	await site.kserver("topic", "create", "timed", "--partitions", "1");
+	for (const value of ["a", "b", "c"]) await site.kserver("produce", "timed", "--value", value);
+	const shown = await (await site.visit("/messages?topic=timed")).locator("time").nth(1).innerText();
+	for (const time of [shown, shown.replace(" UTC", "")]) {
+		const page = await site.visit("/group/reset-offsets?group=g&topic=timed&to=datetime&value=" + time);
+		await page.getByRole("button", { name: "Preview changes" }).click();
+		assert.equal(await page.getByRole("row", { name: "timed/0" }).getByRole("cell").last().innerText(), "1");
+	}
+	assert.match(shown, / UTC$/);
+});

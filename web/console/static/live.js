@@ -1,41 +1,55 @@
 // @ts-check
-// Refreshes the elements that have the attribute data-fresh, by fetching the page again and replacing them.
-// It skips elements that have the focus or are expanded, and does nothing while the page is hidden.
-const parts = document.querySelectorAll("[data-fresh]");
-const interval = 5000; // ms
+// Keeps a live page current. It changes only what differs, so the focus, typed text, scroll positions and expanded details stay.
+import { poll } from "./poll.js";
 
-if (parts.length > 0) {
+/**
+ * Reports whether two nodes are probably the same part of a page.
+ * @param {Node & {id?: string}} a
+ * @param {Node & {id?: string}} b
+ */
+const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id;
+
+/**
+ * Makes a node equal to another, whose children it may take.
+ * @param {Node} shown
+ * @param {Node} next
+ */
+function update(shown, next) {
+	if (shown.isEqualNode(next)) return;
+	if (!(shown instanceof Element && next instanceof Element)) {
+		shown.nodeValue = next.nodeValue;
+		return;
+	}
+	for (const name of shown.getAttributeNames()) {
+		if (name !== "open" && !next.hasAttribute(name)) shown.removeAttribute(name);
+	}
+	for (const { name, value } of next.attributes) shown.setAttribute(name, value);
+	const unused = [...shown.childNodes];
+	const children = [...next.childNodes].map((child) => {
+		const i = unused.findIndex((old) => alike(old, child));
+		if (i < 0) return child;
+		const [old] = unused.splice(i, 1);
+		update(old, child);
+		return old;
+	});
+	for (const old of unused) old.remove();
+	children.forEach((child, i) => {
+		if (shown.childNodes[i] !== child) shown.insertBefore(child, shown.childNodes[i] ?? null);
+	});
+}
+
+const content = document.querySelector("#content[data-live]");
+if (content) {
 	const button = document.createElement("button");
-	button.type = "button";
 	button.className = "live";
-	document.querySelector("main").append(button);
-
-	let timer = 0;
-	const poll = async () => {
-		try {
-			if (!document.hidden) {
-				const response = await fetch(location.href, { headers: { "Kserver-Live": "yes" } });
-				if (!response.ok) throw new Error(response.statusText);
-				const page = new DOMParser().parseFromString(await response.text(), "text/html");
-				for (const part of document.querySelectorAll("[data-fresh]")) {
-					const next = page.getElementById(part.id);
-					if (next && !part.contains(document.activeElement) && !part.querySelector("details[open]")) part.replaceWith(next);
-				}
-			}
-			if (timer) timer = setTimeout(poll, interval);
-		} catch {
-			stop("The console did not respond. Start auto-refresh");
-		}
-	};
-	const stop = (/** @type {string} */ text) => {
-		clearTimeout(timer);
-		timer = 0;
-		button.textContent = text;
-	};
-	const start = () => {
-		timer = setTimeout(poll, interval);
-		button.textContent = "Stop auto-refresh";
-	};
-	button.addEventListener("click", () => timer ? stop("Start auto-refresh") : start());
-	start();
+	content.after(button);
+	poll({
+		button, labels: { start: "Start auto-refresh", stop: "Stop auto-refresh" }, interval: 5000, running: true,
+		address: () => location.href,
+		show: (page) => {
+			const focused = /** @type {HTMLElement} */ (document.activeElement);
+			update(content, page.getElementById("content"));
+			if (document.activeElement !== focused) focused.focus({ preventScroll: true }); // it was moved
+		},
+	});
 }

@@ -148,7 +148,7 @@ func (g *Gate) Verify(ctx context.Context, r *http.Request, credentials web.Cred
 	if err != nil {
 		return web.Caller{}, err
 	}
-	return web.Caller{Principal: who.principal, Address: p.from}, nil
+	return web.Caller{Principal: who.principal, Address: p.from, Mechanism: who.mechanism}, nil
 }
 
 // login returns a remembered login, or else checks the proof.
