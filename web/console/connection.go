@@ -46,6 +46,7 @@ type connection struct {
 
 	metadata     web.Cache[*metadata]
 	status       web.Cache[status]
+	outage       web.Cache[string]
 	links        web.Cache[[]operations.LinkStatus]
 	histories    web.Cache[histories]
 	storage      web.Cache[*storage]

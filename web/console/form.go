@@ -353,8 +353,9 @@ func (f *form) blame(err error) (name, message string) {
 
 // errorMessage returns a command's own message for an error, or else the console's.
 func errorMessage(err error) string {
-	if failure, ok := errors.AsType[*client.Failure](err); ok && !errors.As(err, new(*command.Denied)) {
-		return strings.ReplaceAll(failure.Error(), "\nkserver: ", "; ")
+	failure, worded := errors.AsType[*client.Failure](err)
+	if worded && !errors.As(err, new(*command.Denied)) && !unreachable(err) {
+		return forPage(failure)
 	}
 	return explain(err).message
 }

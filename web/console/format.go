@@ -26,6 +26,7 @@ var functions = template.FuncMap{
 	"bytes":    byteSize,
 	"clock":    func(t time.Time) string { return t.UTC().Format("15:04:05 UTC") },
 	"count":    count,
+	"explain":  func(err error) string { return explain(err).message },
 	"ids":      ids,
 	"ms":       func(ms float64) string { return duration(ms / 1000) },
 	"plural":   func(n int, word string) string { return english.Plural(n, word, "") },

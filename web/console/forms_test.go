@@ -164,7 +164,7 @@ func TestFormsRefuse(t *testing.T) {
 		{"/topic/create", url.Values{"topic": {"a b"}}, `id="topic-problem">`},
 		{"/topic/create", url.Values{"topic": {"t"}, "partitions": {"x"}}, `id="partitions-problem">`},
 		{"/topic/create", url.Values{"topic": {"t"}, "config": {"x=1"}}, `id="config-problem">`},
-		{"/topic/delete", url.Values{"topic": {"nope"}}, "there is no topic nope"},
+		{"/topic/delete", url.Values{"topic": {"nope"}}, "there is no topic nope</p>"},
 		{"/quota/set", url.Values{"user": {"u"}, "quota": {"producer_byte_rate"}, "value": {"x"}}, `id="value-problem">`},
 		{"/quota/set", url.Values{"quota": {"producer_byte_rate"}, "value": {"1"}}, `id="user-problem">Enter a user`},
 		{"/rule/add", url.Values{"user": {"u"}, "kind": {"topic"}, "operation": {"read"}}, `id="resource-problem">Enter a name`},

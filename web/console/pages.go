@@ -281,8 +281,10 @@ func (h *handler) render(v *visit, status int, name string, data any) error {
 		Title: v.Title, Sections: h.offered(sections), Section: v.section, Tabs: h.offered(v.Tabs), Here: v.URL.RequestURI(), User: v.user,
 		Notice: h.notices.take(v.URL.Query().Get("notice")), Live: v.live, Data: data,
 	}
-	if v.live || status != http.StatusOK {
-		l.Outage = v.outage()
+	if v.live {
+		l.Outage = v.outage(v.cluster.bulkWait())
+	} else if status != http.StatusOK {
+		l.Outage = v.outage(confirmTimeout)
 	}
 	if err := h.templates[name].ExecuteTemplate(&out, "layout", l); err != nil {
 		return err

@@ -172,3 +172,21 @@ func TestAFormOffersWhatItsErrorAdvises(t *testing.T) {
 	move.Set("force", "yes")
 	shows(t, b.post(http.StatusOK, "/partition/reassign", move), `role="alert">Broker 2 is down: a move to it cannot complete`)
 }
+
+func TestRemovingTheUserOfTheNodesWarns(t *testing.T) {
+	logins := []string{
+		"controller.listener.names", "CONTROLLER", "security.inter.broker.protocol", "SASL_PLAINTEXT",
+		"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"sasl.enabled.mechanisms", "SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512",
+		"sasl.jaas.config", `org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="secret";`,
+	}
+	const listeners = "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"
+	first, cfg, _ := startBroker(t, append(logins, "node.id", "1", "process.roles", "broker,controller",
+		"listeners", listeners+",CONTROLLER://127.0.0.1:0")...)
+	b := consoleOf(t, first, cfg)
+	b.change("/user/add", url.Values{"user": {"node"}}, url.Values{"secret": {"secret"}})
+	startBroker(t, append(logins, "node.id", "2", "process.roles", "broker", "listeners", listeners,
+		"controller.quorum.bootstrap.servers", addressOf(first, "CONTROLLER"))...)
+	b.await("/user/remove?user=node", `role="alert">The nodes [1 2] log in as node`)
+	shows(t, b.post(http.StatusOK, "/user/add", url.Values{"user": {"node"}}), "locks them out")
+}

@@ -10,9 +10,11 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/internal/lazy"
 	"kserver/web"
 )
 
@@ -59,7 +61,7 @@ func explain(err error) *failure {
 	if f, ok := errors.AsType[*client.Failure](err); ok {
 		switch cause := errors.Unwrap(f); {
 		case f.Code == client.ExitNotFound:
-			return &failure{status: http.StatusNotFound, message: sentence(f.Error()), cause: err}
+			return &failure{status: http.StatusNotFound, message: sentence(forPage(f)), cause: err}
 		case cause != nil:
 			err = cause
 		}
@@ -86,9 +88,22 @@ func explain(err error) *failure {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return say(http.StatusGatewayTimeout, "The cluster did not respond in time. Try again; if this persists, check the broker log.")
 	}
-	if _, ok := errors.AsType[*net.OpError](err); ok || errors.Is(err, io.EOF) {
-		return say(http.StatusBadGateway, "A broker that this page needs cannot be reached (%s). The Health page shows which nodes are down.",
-			client.Explain(err))
+	if unreachable(err) {
+		return say(http.StatusBadGateway, "A node that is needed cannot be reached. The Health page says which nodes are down, and what to do.")
 	}
 	return say(http.StatusInternalServerError, "%s", err)
+}
+
+// listAdvice matches the end of a message that advises a command which only lists names. The console has pages for that.
+var listAdvice = lazy.Regexp(`; kserver \w+ list lists [^;]*`)
+
+// forPage returns the message of a command without what belongs on a terminal.
+func forPage(f *client.Failure) string {
+	return listAdvice().ReplaceAllString(strings.ReplaceAll(f.Message, "\nkserver: ", "; "), "")
+}
+
+// unreachable reports whether a request has failed for lack of a connection.
+func unreachable(err error) bool {
+	_, network := errors.AsType[*net.OpError](err)
+	return network || errors.Is(err, io.EOF) || kgo.IsRetryableBrokerErr(err)
 }

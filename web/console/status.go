@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -113,23 +114,21 @@ func (v *visit) status() (*metadata, status, error) {
 	return m, s, err
 }
 
-// outage returns the problem of a cluster without an active controller, or "". Its metadata is frozen, and many requests fail, so every
-// page says it. It waits only briefly.
-func (v *visit) outage() string {
-	if v.cluster == nil || v.URL.Path == "/" || v.URL.Path == "/health" { // these list all problems
+// outage returns the problem of a cluster without an active controller, or "". Its metadata is then frozen and many requests fail,
+// so all live pages and errors say it. It uses the bulk client, because such requests block the other.
+func (v *visit) outage(maxWait time.Duration) string {
+	c := v.cluster
+	if c == nil || v.URL.Path == "/" || v.URL.Path == "/health" { // these list all problems
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(v.Context(), smallClusterWait) // v.ctx may have expired
-	defer cancel()
-	m, err := v.cluster.Metadata(ctx)
-	if err != nil {
-		return ""
-	}
-	s, err := v.cluster.Status(ctx, m)
-	if err != nil || !s.Leaderless() || s.Health.Healthy {
-		return ""
-	}
-	return sentence(s.Health.Problems[0])
+	problem, _ := c.outage.Get(v.Context(), c.scaled(lagAge), maxWait, func(ctx context.Context) (string, error) {
+		s, err := client.DescribeStatus(ctx, client.Only{Broker: c.bulk.SeedBrokers()[0]})
+		if err != nil || !(status{Status: s}).Leaderless() || s.Health.Healthy {
+			return "", nil // the result is cached also for a user who may not ask
+		}
+		return sentence(s.Health.Problems[0]), nil
+	})
+	return problem
 }
 
 // Complete reports whether the status has the balancer, the moves and the repairs.

@@ -1,10 +1,12 @@
 package console
 
 import (
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/client"
 	"kserver/internal/testkit"
 	"kserver/protocol/operations"
 )
@@ -120,6 +123,14 @@ func TestEveryPageNamesALostQuorum(t *testing.T) {
 	stop()
 	for _, path := range []string{"/health", "/topics", "/brokers"} {
 		b.await(path, "may be out of date: a majority of the voters must run", "kserver cluster recover")
+	}
+	shows(t, b.get(http.StatusNotFound, "/broker/settings?id=9"), "a majority of the voters must run")
+}
+
+func TestSocketErrorsPointToHealth(t *testing.T) {
+	refused := &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	for _, err := range []error{refused, client.Explain(refused), &kadm.ShardErrors{Errs: []kadm.ShardError{{Err: refused}}}} {
+		shows(t, errorMessage(err), "cannot be reached. The Health page")
 	}
 }
 
