@@ -120,21 +120,30 @@ test("a double click sends once", async () => {
 	assert.equal(await site.kserver("consume", "once", "-e"), "x\nx\n");
 });
 
-test("an edited message keeps what was not touched", async () => {
-	await site.kserver("topic", "create", "edited", "--partitions", "2");
-	/** @param {string} key */
-	const resend = async (key) => {
-		const page = await site.visit("/messages/send?topic=edited&partition=1&offset=0");
-		if (key) await page.getByLabel("Key (optional)", { exact: true }).fill(key);
-		await page.getByRole("button", { name: "Send", exact: true }).click();
-		await page.getByText("Sent to partition").waitFor();
-	};
-	await site.kserver("produce", "edited", "--partition", "1", "--key", "\ntwo\nlines", "--value", "v");
-	await resend("");
-	assert.equal(await site.kserver("consume", "edited", "-p", "1", "-e", "--format", "%k;"), "\ntwo\nlines;\ntwo\nlines;");
-	await site.kserver("produce", "edited", "--key", "a", "--value", "v");
-	await resend("a");
-	assert.equal(await site.kserver("consume", "edited", "-p", "0", "-e", "--format", "%k;"), "a;a;");
+/**
+ * Edits and resends the first message in partition 1 of a topic.
+ * @param {string} topic
+ * @param {string} [key] to type
+ */
+async function resend(topic, key) {
+	const page = await site.visit(`/messages/send?topic=${topic}&partition=1&offset=0`);
+	if (key) await page.getByLabel("Key (optional)", { exact: true }).fill(key);
+	await page.getByRole("button", { name: "Send", exact: true }).click();
+	await page.getByText("Sent to partition").waitFor();
+}
+
+test("an untouched key keeps its line breaks and its partition", async () => {
+	await site.kserver("topic", "create", "untouched");
+	await site.kserver("produce", "untouched", "--partition", "1", "--key", "\ntwo\nlines", "--value", "v");
+	await resend("untouched");
+	assert.equal(await site.kserver("consume", "untouched", "-p", "1", "-e", "--format", "%k;"), "\ntwo\nlines;\ntwo\nlines;");
+});
+
+test("a new key goes to its own partition", async () => {
+	await site.kserver("produce", "rekeyed", "--key", "a", "--value", "v");
+	await site.kserver("produce", "rekeyed", "--partition", "1", "--key", "old", "--value", "v");
+	await resend("rekeyed", "a");
+	assert.equal(await site.kserver("consume", "rekeyed", "-p", "0", "-e", "--format", "%k;"), "a;a;");
 });
 
 test("a time that is copied from a message resets a group to that message", async () => {
