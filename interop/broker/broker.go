@@ -71,6 +71,8 @@ type Spec struct {
 	Users []string
 	// Registry gives kserver's schema registry a free port; see Broker.RegistryURL.
 	Registry bool
+	// Console does the same for kserver's console; see Broker.ConsoleURL.
+	Console bool
 
 	noRacks bool // dedicated brokers get no broker.rack
 }
@@ -84,6 +86,7 @@ type Broker struct {
 	// standalone kserver and for a dedicated broker. For a dedicated controller the two are equal.
 	port, controller int
 	registry         int       // the port of the schema registry, or 0
+	console          int       // the port of the console, or 0
 	voters           []*Broker // the controllers; none for a standalone kserver
 	formatted        bool      // Apache Kafka's storage tool has formatted the directory for server.properties
 	overrides        []string  // settings that kserver gets in addition to server.properties
@@ -131,10 +134,18 @@ func (b *Broker) Addr() string { return loopback(b.port) }
 // RegistryURL is where the broker serves the schema registry, if Spec.Registry is set.
 func (b *Broker) RegistryURL() string { return "http://" + loopback(b.registry) }
 
-// findPorts assigns a free port to the registry, and to each additional listener that has port 0.
+// ConsoleURL is where the broker serves the console, if Spec.Console is set.
+func (b *Broker) ConsoleURL() string { return "http://" + loopback(b.console) }
+
+// findPorts assigns a free port to the registry, to the console, and to each additional listener that has port 0.
 func (b *Broker) findPorts() (err error) {
 	if b.spec.Registry {
 		if b.registry, err = testport.Port(); err != nil {
+			return err
+		}
+	}
+	if b.spec.Console {
+		if b.console, err = testport.Port(); err != nil {
 			return err
 		}
 	}

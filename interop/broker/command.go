@@ -102,6 +102,9 @@ func (b *Broker) settings() map[string]string {
 	if b.spec.Registry {
 		settings["schema.registry.listeners"] = b.RegistryURL()
 	}
+	if b.spec.Console {
+		settings["console.listeners"] = b.ConsoleURL()
+	}
 	maps.Copy(settings, b.spec.Settings)
 	return settings
 }

@@ -44,8 +44,8 @@ var Locate = sync.OnceValues(func() (*Java, error) {
 // LocateConnect resolves the class path of Kafka Connect, its file connectors and MirrorMaker.
 func LocateConnect() (*Java, error) { return locate("connect.xml", nil) }
 
-// LocateAvro resolves Apache Avro, and compiles the program AvroOracle.
-func LocateAvro() (*Java, error) { return locate("avro.xml", []string{"AvroOracle.java"}) }
+// LocateAvro resolves Apache Avro and Kafka's client, and compiles the programs AvroConsumer and AvroOracle.
+func LocateAvro() (*Java, error) { return locate("avro.xml", []string{"AvroConsumer.java", "AvroOracle.java"}) }
 
 // LocateWire resolves Square's Wire, and compiles the program WireReader.
 func LocateWire() (*Java, error) { return locate("wire.xml", []string{"WireReader.java"}) }
