@@ -177,7 +177,8 @@ func checkBroker(ctx context.Context, cc *clusterClient, r resource) error {
 			return nil
 		}
 	}
-	return client.Failf(client.ExitNotFound, "broker %s is down, or does not exist; the running brokers are %s", r.name, ids(m.Brokers.NodeIDs()))
+	return client.Failf(client.ExitNotFound, "broker %s is down, or does not exist; the running brokers are %s",
+		r.name, ids(m.Brokers.NodeIDs()))
 }
 
 // configValues returns the values of entries by name. A null value becomes "".

@@ -178,7 +178,7 @@ func (s *search) place() string {
 }
 
 func (s *search) run(ctx context.Context) (Result, error) {
-	if err := s.merge(ctx, s.cursors); err != nil {
+	if err := s.merge(ctx); err != nil {
 		return s.result, err
 	}
 	s.result.Whole = !slices.ContainsFunc(s.cursors, func(c *cursor) bool { return !c.done() })
@@ -191,13 +191,13 @@ func (s *search) run(ctx context.Context) (Result, error) {
 
 // merge takes steps from the cursors in timestamp order, until all are done or the search has reached
 // a limit.
-func (s *search) merge(ctx context.Context, cursors []*cursor) error {
-	if err := s.fillAll(ctx, cursors); err != nil {
+func (s *search) merge(ctx context.Context) error {
+	if err := s.fillAll(ctx, s.cursors); err != nil {
 		return err
 	}
 	for {
 		var c *cursor
-		for _, other := range cursors {
+		for _, other := range s.cursors {
 			if !other.done() && (c == nil || s.before(other, c)) {
 				c = other
 			}
@@ -215,7 +215,7 @@ func (s *search) merge(ctx context.Context, cursors []*cursor) error {
 			return nil
 		}
 		if len(c.steps) == 0 && (s.result.Bytes >= searchBytes || !time.Now().Before(s.until)) {
-			s.takeRuns(cursors)
+			s.takeRuns(s.cursors)
 			return nil
 		}
 		began := time.Now()

@@ -274,7 +274,8 @@ func TestTransactionCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	const list = "TRANSACTIONAL-ID  COORDINATOR  PRODUCER  STATE  OPEN-FOR  PARTITIONS\n"
-	if text, _ := u.run(exitOK, "transaction", "list"); !regexp.MustCompile(fmt.Sprintf(`\nx +1 +%d +Ongoing +\w+s +1\n$`, id)).MatchString(text) {
+	row := regexp.MustCompile(fmt.Sprintf(`\nx +1 +%d +Ongoing +\w+s +1\n$`, id))
+	if text, _ := u.run(exitOK, "transaction", "list"); !row.MatchString(text) {
 		t.Error(text)
 	}
 	u.prints(list, "transaction", "list", "--state", "Empty,CompleteAbort")
@@ -303,7 +304,8 @@ func TestClusterCommands(t *testing.T) {
 	if text, _ := u.run(exitOK, "cluster", "features", "-b", address); !strings.Contains(text, "metadata.version") {
 		t.Error(text)
 	}
-	u.fails(client.ExitNotFound, "broker 7 is down, or does not exist; the running brokers are 1", "config", "get", "broker", "7", "-b", address)
+	u.fails(client.ExitNotFound, "broker 7 is down, or does not exist; the running brokers are 1",
+		"config", "get", "broker", "7", "-b", address)
 	u.fails(client.ExitNotFound, "there is no topic nope", "config", "get", "topic", "nope", "-b", address)
 }
 

@@ -45,7 +45,9 @@ var Locate = sync.OnceValues(func() (*Java, error) {
 func LocateConnect() (*Java, error) { return locate("connect.xml", nil) }
 
 // LocateAvro resolves Apache Avro and Kafka's client, and compiles the programs AvroConsumer and AvroOracle.
-func LocateAvro() (*Java, error) { return locate("avro.xml", []string{"AvroConsumer.java", "AvroOracle.java"}) }
+func LocateAvro() (*Java, error) {
+	return locate("avro.xml", []string{"AvroConsumer.java", "AvroOracle.java"})
+}
 
 // LocateWire resolves Square's Wire, and compiles the program WireReader.
 func LocateWire() (*Java, error) { return locate("wire.xml", []string{"WireReader.java"}) }

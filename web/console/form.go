@@ -419,8 +419,9 @@ func (f *form) propose(v *visit, in input) error {
 	}
 	page := planPage{
 		Title: v.Title, Path: f.path, Parts: planParts(plan), Digest: plan.Digest(), Command: v.shellCommand(line), Login: v.user,
-		Secret: f.secret, Danger: f.final || slices.ContainsFunc(plan, func(p command.PlanPart) bool { return len(p.Losses)+len(p.Warnings) > 0 }),
+		Secret: f.secret,
 	}
+	page.Danger = f.final || slices.ContainsFunc(plan, func(p command.PlanPart) bool { return len(p.Losses)+len(p.Warnings) > 0 })
 	page.NeedsCA = slices.Equal(v.handler.cluster.TLSFlags, []string{"--tls"})
 	for _, d := range f.fields {
 		for _, value := range in[d.name] {

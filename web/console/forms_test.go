@@ -149,7 +149,8 @@ func TestFormsForGroupsAndRights(t *testing.T) {
 	if remove == nil {
 		t.Fatal(rules)
 	}
-	shows(t, b.get(http.StatusOK, html.UnescapeString(remove[1])), "1 ACL could be removed", "--user=ann &#39;--host=*&#39; --topic=t --allow read")
+	shows(t, b.get(http.StatusOK, html.UnescapeString(remove[1])), "1 ACL could be removed",
+		"--user=ann &#39;--host=*&#39; --topic=t --allow read")
 }
 
 // Errors appear next to their field, and nothing changes without a valid confirmation.

@@ -81,7 +81,8 @@ func TestResetIsOfferedWhereItChangesASetting(t *testing.T) {
 	const reset = "/settings/unset"
 	lacks(t, b.get(http.StatusOK, "/broker/settings?id=1&q=log.flush.interval.messages"), reset)
 	lacks(t, b.get(http.StatusOK, "/topic/settings?name=t"), reset)
-	shows(t, b.get(http.StatusOK, "/broker/settings?id=1&q=message.max.bytes"), reset+"?kind=broker&amp;name=default&amp;key=message.max.bytes")
+	shows(t, b.get(http.StatusOK, "/broker/settings?id=1&q=message.max.bytes"),
+		reset+"?kind=broker&amp;name=default&amp;key=message.max.bytes")
 	for _, key := range []string{"log.flush.interval.messages", "message.max.bytes"} {
 		shows(t, b.post(http.StatusUnprocessableEntity, reset, url.Values{"kind": {"broker"}, "name": {"1"}, "key": {key}}), "keeps its value")
 	}
@@ -92,7 +93,8 @@ func TestPreviewOfAResetHasTheUnitOfTheSetting(t *testing.T) {
 	b := open(t)
 	b.kserver("config set broker 1 log.retention.ms=1000")
 	b.await("/broker/settings?id=1&q=log.retention.ms", "<code>1000</code>")
-	b.change("/settings/unset", url.Values{"kind": {"broker"}, "name": {"1"}, "key": {"log.retention.ms"}}, nil, "<td>1000</td><td>604800000</td>")
+	b.change("/settings/unset", url.Values{"kind": {"broker"}, "name": {"1"}, "key": {"log.retention.ms"}}, nil,
+		"<td>1000</td><td>604800000</td>")
 }
 
 func TestUnsetSettingsAreNotHidden(t *testing.T) {
@@ -139,7 +141,8 @@ func TestSendCreatesNoTopic(t *testing.T) {
 func TestEditingAddsNoSchema(t *testing.T) {
 	b := open(t, "num.partitions", "1")
 	b.produce(
-		&kgo.Record{Topic: "_schemas", Key: []byte(`{"keytype":"SCHEMA","subject":"t-value","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`)},
+		&kgo.Record{Topic: "_schemas", Key: []byte(`{"keytype":"SCHEMA","subject":"t-value","version":1}`),
+			Value: []byte(`{"id":1,"schema":"\"int\""}`)},
 		&kgo.Record{Topic: "t", Value: []byte("7")},
 	)
 	shows(t, b.get(http.StatusOK, "/messages/send?topic=t"), `name="value-subject" value="t-value"`)

@@ -58,7 +58,8 @@ func TestFieldsMayBeSeparatedByCommas(t *testing.T) {
 func TestALargeValueIsDecodedInTheList(t *testing.T) {
 	b := open(t, "num.partitions", "1")
 	b.produce(
-		&kgo.Record{Topic: "_schemas", Key: []byte(`{"keytype":"SCHEMA","subject":"t-value","version":1}`), Value: []byte(`{"id":1,"schema":"\"string\""}`)},
+		&kgo.Record{Topic: "_schemas", Key: []byte(`{"keytype":"SCHEMA","subject":"t-value","version":1}`),
+			Value: []byte(`{"id":1,"schema":"\"string\""}`)},
 		&kgo.Record{Topic: "t"},
 	)
 	b.post(http.StatusOK, "/messages/send", url.Values{"topic": {"t"}, "value": {`"` + strings.Repeat("x", 70<<10) + `"`}})
