@@ -1,6 +1,7 @@
 package console
 
 import (
+	"crypto/rand"
 	"fmt"
 	"html/template"
 	"strings"
@@ -25,9 +26,11 @@ var functions = template.FuncMap{
 	"bytes":    byteSize,
 	"clock":    func(t time.Time) string { return t.UTC().Format("15:04:05 UTC") },
 	"count":    count,
+	"explain":  func(err error) string { return explain(err).message },
 	"ids":      ids,
 	"ms":       func(ms float64) string { return duration(ms / 1000) },
 	"plural":   func(n int, word string) string { return english.Plural(n, word, "") },
+	"random":   rand.Text,
 	"rate":     perSecond.text,
 	"sentence": sentence,
 	"samePage": func(a, b string) bool {
