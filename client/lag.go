@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/internal/lag"
+	"kserver/protocol"
 )
 
 // metadataAge is the maximum age of cached metadata. After a leader change one round may fail; a later
@@ -105,4 +107,33 @@ func (c lagCluster) Topics(ctx context.Context, names []string) (map[string]lag.
 // Send implements lag.Cluster.
 func (c lagCluster) Send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	return c.cl.Broker(int(broker)).RetriableRequest(ctx, req)
+}
+
+// offsetsByName is an OffsetFetch in the last version that names its topics.
+type offsetsByName struct{ *kmsg.OffsetFetchRequest }
+
+// MaxVersion implements kmsg.Request.
+func (offsetsByName) MaxVersion() int16 { return 9 }
+
+// Unmoved asks a group's coordinator for how long the group has had each of its offsets. Only kserver says that.
+func Unmoved(ctx context.Context, coordinator kmsg.Requestor, group string) (map[lag.Position]time.Duration, error) {
+	asked := kmsg.NewOffsetFetchRequestGroup()
+	asked.Group = group
+	asked.UnknownTags.Set(protocol.TagUnmoved, nil)
+	resp, err := coordinator.Request(ctx, offsetsByName{&kmsg.OffsetFetchRequest{Group: group, Groups: []kmsg.OffsetFetchRequestGroup{asked}}})
+	if err != nil {
+		return nil, err
+	}
+	ages := make(map[lag.Position]time.Duration)
+	for _, g := range resp.(*kmsg.OffsetFetchResponse).Groups {
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				if ms, _ := protocol.Tag(&p.UnknownTags, protocol.TagUnmoved); len(ms) == 8 {
+					at := lag.Position{TopicPartition: lag.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Offset: p.Offset}
+					ages[at] = time.Duration(binary.BigEndian.Uint64(ms)) * time.Millisecond
+				}
+			}
+		}
+	}
+	return ages, nil
 }

@@ -86,6 +86,9 @@ const (
 	TagUnavailable = 10_042
 	// TagMembersWait is in a group of a DescribeGroups response, and is a sentence: why a cluster link lets no member join.
 	TagMembersWait = 10_043
+	// TagUnmoved, in a group of an OffsetFetch request, is empty, and asks for the same tag in each partition of the response. That is an
+	// int64: for how many milliseconds, at least, the group has had the offset.
+	TagUnmoved = 10_044
 	// TagAbsence, in the stored value of a copied offset, is an int64: for how many milliseconds the link's source has lacked it.
 	TagAbsence = 10_095
 )

@@ -309,7 +309,7 @@ func (d topicDescription) print(w io.Writer) error {
 	}
 	guards := ""
 	if d.Link != "" {
-		guards = "mirror      of link " + visible(d.Link) + "; it refuses producers until it is promoted\n"
+		guards = "mirror      of link " + visible(d.Link) + "; until it is promoted, it forwards or refuses records\n"
 	}
 	if d.ProtectedBy != "" {
 		guards += "protected   by " + visible(d.ProtectedBy) + " in " + operations.ProtectedKey + "\n"

@@ -105,9 +105,13 @@ func showGroup(v *visit) (any, error) {
 	for _, l := range uncommitted {
 		page.UncommittedRecords += l.End - l.Start
 	}
+	unmoved, err := client.Unmoved(v.ctx, client.Only{Broker: v.cluster.Client.Broker(int(page.Coordinator))}, name)
+	if err != nil {
+		v.handler.logger.Debug("console cannot ask since when a group is stuck", "err", err)
+	}
 	var rows []offsetRow
 	for _, l := range slices.Concat(lags, uncommitted) {
-		l.Stalled = v.handler.lagHistory.stalled(name, l)
+		l.Stalled = max(l.Stalled, min(l.Behind, unmoved[lag.Position{TopicPartition: l.TopicPartition, Offset: l.Committed}]))
 		rows = append(rows, offsetRow{l, readers[l.TopicPartition]})
 	}
 	slices.SortFunc(rows, offsetColumns[0].less)

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"strings"
@@ -10,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
-	"kserver/internal/lag"
 	"kserver/internal/testkit"
-	"kserver/web"
 )
 
 // TestGroups checks that a group's lag is shown in records and in time, for any group name.
@@ -122,24 +121,29 @@ func TestAnOpenTransactionIsShownWhereItBlocks(t *testing.T) {
 	lacks(t, b.get(http.StatusOK, "/group?name=free"), "has been open")
 }
 
-// stalledNode reports that the record at offset 0 of t/0 has waited for ten minutes.
-type stalledNode struct{ Node }
-
-func (stalledNode) GroupLag(_ context.Context, f func(*lag.GroupLag)) error {
-	waiting := lag.Lag{TopicPartition: lag.TopicPartition{Topic: "t"}, Records: 2, Behind: time.Hour, Stalled: 10 * time.Minute}
-	f(&lag.GroupLag{Group: lag.Group{Name: "g"}, Lags: []lag.Lag{waiting}})
-	return nil
-}
-
+// The consumer commits the same offset again and again.
 func TestAStuckGroupIsMarkedAtTheFirstLook(t *testing.T) {
-	broker, _, _ := startBroker(t, "num.partitions", "1")
-	address := addressOf(broker, "PLAINTEXT")
-	b := browse(t, address, Config{Cluster: web.Cluster{Seeds: []string{address}}, Node: stalledNode{brokerNode{broker}}})
+	b := open(t)
+	b.kserver("topic create t --partitions=1")
 	old := time.Now().Add(-time.Hour)
 	b.produce(&kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old})
-	b.kserver("group reset-offsets g --topic=t --to-earliest --execute")
-	b.console.handler.lagHistory.sampleLag(t.Context(), time.Now())
-	shows(t, b.get(http.StatusOK, "/group?name=g"), "stuck for 10 min")
-	b.kserver("group reset-offsets g --topic=t --to-offset=1 --execute")
-	lacks(t, b.get(http.StatusOK, "/group?name=g"), "stuck for 10 min")
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 1) // the only one in which a client gives the time
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.MaxVersions(versions))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	commit := func(offset int64, ago time.Duration) {
+		partitions := []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, Timestamp: time.Now().Add(-ago).UnixMilli()}}
+		req := &kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: partitions}}}
+		if _, err := req.RequestWith(t.Context(), cl); err != nil {
+			t.Fatal(err)
+		}
+	}
+	commit(0, 20*time.Minute)
+	commit(0, 0)
+	shows(t, b.get(http.StatusOK, "/group?name=g"), "stuck for 2")
+	commit(1, 0)
+	lacks(t, b.get(http.StatusOK, "/group?name=g"), "stuck for 2")
 }

@@ -31,15 +31,6 @@ type lagHistory struct {
 	mu    sync.Mutex
 	lags  map[string]*ring[float32] // in seconds; negative if unknown
 	lagAt time.Time                 // of the newest sample
-	// stalls holds, for the commits of the newest sample at which a record waits, since when it has been seen to wait.
-	stalls map[commit]time.Time
-}
-
-// commit is a committed offset of a group.
-type commit struct {
-	group string
-	lag.TopicPartition
-	offset int64
 }
 
 // newLagHistory starts sampling a node. It returns nil if node is nil.
@@ -94,31 +85,12 @@ func (h *lagHistory) plot(group string) *plot {
 	return newPlot("lag", "Lag (time)", seconds, h.lagAt, lagEvery, line("lag", values))
 }
 
-// stalled returns for how long a group's record is known to have waited, also before anybody opened the group's page.
-func (h *lagHistory) stalled(group string, l lag.Lag) time.Duration {
-	if h == nil {
-		return l.Stalled
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if since, ok := h.stalls[commit{group, l.TopicPartition, l.Committed}]; ok {
-		return max(l.Stalled, min(time.Since(since), l.Behind))
-	}
-	return l.Stalled
-}
-
 // sampleLag records the lag of each group.
 func (h *lagHistory) sampleLag(ctx context.Context, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, web.LoadTimeout)
 	defer cancel()
 	ages := make(map[string]time.Duration)
-	stalls := make(map[commit]time.Time)
 	err := h.node.GroupLag(ctx, func(g *lag.GroupLag) {
-		for _, l := range g.Lags {
-			if l.Behind > 0 { // the tracker limits the number of records whose age is known
-				stalls[commit{g.Name, l.TopicPartition, l.Committed}] = now.Add(-l.Stalled)
-			}
-		}
 		if len(ages) < maxLagHistories {
 			ages[g.Name] = new(lag.Sum(g.Lags)).Age()
 		}
@@ -141,7 +113,7 @@ func (h *lagHistory) sampleLag(ctx context.Context, now time.Time) {
 		}
 		r.add(float32(age.Seconds()))
 	}
-	h.lagAt, h.stalls = now, stalls
+	h.lagAt = now
 }
 
 // ring keeps the newest values.

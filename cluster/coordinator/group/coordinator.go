@@ -273,6 +273,9 @@ func (c *Coordinator) OffsetFetch(req *kmsg.OffsetFetchRequest, reply func(*kmsg
 				checked = known.checkFetch(g.MemberID, g.MemberEpoch)
 			}
 			fetched := s.fetchOffsets(g.Group, topics, req.RequireStable)
+			if _, asked := protocol.Tag(&g.UnknownTags, protocol.TagUnmoved); asked {
+				s.tagUnmoved(g.Group, fetched, ev.Now().UnixMilli())
+			}
 			ev.Answer(func(code protocol.ErrorCode) {
 				if code == protocol.None {
 					code = checked

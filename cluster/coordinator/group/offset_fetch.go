@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"encoding/binary"
 	"maps"
 	"slices"
 
@@ -62,6 +63,18 @@ func (s *shard) fetchOffsets(group string, topics []fetchTopic, requireStable bo
 		out = append(out, rt)
 	}
 	return out
+}
+
+// tagUnmoved adds protocol.TagUnmoved to the result of fetchOffsets.
+func (s *shard) tagUnmoved(group string, topics []kmsg.OffsetFetchResponseGroupTopic, nowMs int64) {
+	for _, t := range topics {
+		for i, p := range t.Partitions {
+			if o := s.offsets[group].get(t.Topic, p.Partition); o != nil {
+				ms := max(0, nowMs-o.commitMs) + 1000*int64(o.sameSeconds)
+				t.Partitions[i].UnknownTags.Set(protocol.TagUnmoved, binary.BigEndian.AppendUint64(nil, uint64(ms)))
+			}
+		}
+	}
 }
 
 // isOfOther reports whether the offset was committed for a different topic with the same name.

@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +19,8 @@ type committedOffset struct {
 	offset      int64
 	leaderEpoch int32 // -1: not given
 	copied      bool  // by a cluster link
+	// sameSeconds is for how long before commitMs the group has committed this offset again and again, at least.
+	sameSeconds uint16
 	metadata    string
 	commitMs    int64
 	expireMs    int64    // noTimestamp unless the commit set a retention time
@@ -77,8 +80,10 @@ func (s *shard) setOffset(group, topic string, partition int32, o *committedOffs
 		t = make(topicOffsets)
 		s.offsets[group] = t
 	}
-	if t.get(topic, partition) == nil {
+	if old := t.get(topic, partition); old == nil {
 		s.countOffsets(+1)
+	} else if old.offset == o.offset && old.topicID == o.topicID {
+		o.sameSeconds = uint16(min(max(int64(old.sameSeconds)+o.commitMs/1000-old.commitMs/1000, 0), math.MaxUint16))
 	}
 	s.charge(t.set(topic, partition, o))
 	s.commitMs[group] = max(s.commitMs[group], o.commitMs)
