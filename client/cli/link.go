@@ -96,6 +96,9 @@ func newLinkAlterCommand(c *connection) *cobra.Command {
 		if err := checkLinkSettings(settings); err != nil {
 			return err
 		}
+		if l.Settings.Forward != nil {
+			settings.Forward = orEmpty(settings.Forward) // nil would keep them
+		}
 		change := operations.AlterLink{Action: operations.LinkAlter, Name: l.Name, Settings: &settings, ValidateOnly: *dryRun}
 		return changeLink(ctx, s, change, "altered", linkChanges(l.Settings, settings))
 	})

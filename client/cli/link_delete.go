@@ -52,6 +52,10 @@ func deleteMirrors(ctx context.Context, s *session, link string, dryRun bool) ([
 	if err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(l.Mirrors, func(m operations.MirrorStatus) bool { return m.Forwarding != nil }) {
+		return nil, client.Failf(client.ExitFailed, "link %[1]s forwards, and a producer that still runs here would create its topic again: "+
+			"move the producers back, and first run kserver link alter %[1]s --forward ''", link)
+	}
 	topics, _, err := deletableMirrors(ctx, s, l)
 	if err != nil || l.State == operations.LinkEnded {
 		return nil, err

@@ -56,7 +56,7 @@ type promotion struct {
 	Groups    int   `json:"groups"`
 	OffsetsMs int64 `json:"offsets_ms"`
 	ContactMs int64 `json:"contact_ms"`
-	forwards  bool
+	mirrors   []operations.MirrorStatus
 }
 
 // mirrorCut is where copying has ended in a partition. Lag is what the source had beyond that at the last contact.
@@ -78,12 +78,13 @@ func promote(ctx context.Context, s *session, change operations.AlterLink) error
 	if err != nil {
 		return err
 	}
-	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs, l.ContactMs, len(l.Settings.Forward) > 0}
+	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs, l.ContactMs, nil}
 	if altered.Obstacles.Total > 0 {
 		return p.refuse(s.out, change.ValidateOnly)
 	}
 	topics := slices.Sorted(slices.Values(altered.Topics))
-	for _, m := range mirrorsOf(l, topics) { // a promoted topic no longer shows why it had stopped
+	p.mirrors = mirrorsOf(l, topics)
+	for _, m := range p.mirrors { // a promoted topic no longer shows why it had stopped
 		if m.Problem != "" && change.Action == operations.LinkFailover {
 			p.Note("warning: topic %s: %s", m.Topic, m.Problem)
 		}
@@ -162,9 +163,7 @@ func (p promotion) print(w io.Writer, failover bool) error {
 		headings, columns = headings+" LAST-KNOWN-LAG ABORTED-TRANSACTIONS", 5
 		p.Note("last contact with the source: %s", knownTime(p.ContactMs, " ago"))
 		p.Note("records that the source has from the cut on are missing here; there can be more than the last known lag")
-		if p.forwards {
-			p.Note("forwarded records: no acknowledged one is missing")
-		}
+		p.noteForwarded()
 		p.Note("topic settings: up to a minute older than the last contact; check any retention that was raised since then")
 		p.Note("group offsets: %s; consumers repeat what they have read since then", groupOffsetsAge(p.Groups, p.OffsetsMs))
 	}
@@ -179,4 +178,20 @@ func (p promotion) print(w io.Writer, failover bool) error {
 		rows = append(rows, []string{c.Topic, fmt.Sprint(c.Index), knownNumber(c.Cut), knownNumber(c.Lag), fmt.Sprint(c.Aborted)}[:columns])
 	}
 	return errors.Join(printPlan(w, command.Plan{p.PlanPart}), Table(w, headings, rows))
+}
+
+// noteForwarded says how many acknowledged forwarded records a failover lacks.
+func (p *promotion) noteForwarded() {
+	forwards, complete := false, true
+	for _, m := range p.mirrors {
+		forwards = forwards || m.Forwarding != nil
+		if m.Forwarding != nil && m.Forwarding.Exposed != 0 {
+			complete = false
+			p.Note("topic %s: acknowledged forwarded records that are missing, all of producers without idempotence: at most %s",
+				m.Topic, knownNumber(m.Forwarding.Exposed))
+		}
+	}
+	if forwards && complete {
+		p.Note("forwarded records: no acknowledged one is missing")
+	}
 }

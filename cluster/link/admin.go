@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -144,7 +145,13 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 	if err := checkSettings(req.Name, req.Settings, m.now()); err != nil {
 		return nil, err
 	}
+	before := stored.Settings
 	stored.Settings = *req.Settings
+	if req.Settings.Forward == nil {
+		stored.Settings.Forward = before.Forward
+	} else if len(req.Settings.Forward) == 0 {
+		stored.Settings.Forward = nil
+	}
 	if _, err := m.change(t, &metadata.LinkChange{Link: stored, Write: true, ValidateOnly: true}); errors.Is(err, peer.ErrUnsupported) {
 		return nil, protocol.Errorf(protocol.UnsupportedVersion, "The controller runs a release without links. Upgrade all nodes first.")
 	} else if err != nil {
@@ -152,6 +159,14 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 	}
 	trial := m.newLink(stored)
 	defer trial.stop()
+	if req.Action == operations.LinkAlter && needsNoSource(before, stored.Settings) && !trial.reachesSource(t) {
+		_, err := m.change(t, &metadata.LinkChange{Link: stored, Write: true, ValidateOnly: req.ValidateOnly})
+		result := &operations.LinkAltered{NotCopied: listOf([]operations.Reason{unknownOmissions})}
+		for topic := range m.image().Mirrors(&stored) {
+			result.Topics = append(result.Topics, topic.Name)
+		}
+		return result, err
+	}
 	if err := trial.probe(t); err != nil {
 		return nil, err
 	}
@@ -171,6 +186,24 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 		l.awaitMirrors(t, found.mirrored)
 	}
 	return &operations.LinkAltered{Topics: found.mirrored, NotCopied: found.list()}, err
+}
+
+// needsNoSource reports whether a change is only about the excluded groups, or ends the forwarding. Both help during an outage.
+func needsNoSource(before, after operations.LinkSettings) bool {
+	before.ExcludeGroups = after.ExcludeGroups
+	if after.Forward == nil {
+		before.Forward = nil
+	}
+	return reflect.DeepEqual(before, after)
+}
+
+func (l *link) reachesSource(t *serial.Task) bool {
+	return serial.Within(t, connectTimeout, false, func(done func(bool)) {
+		l.tasks.Go(func(t *serial.Task) {
+			_, err := l.source.catalog(t, []string{}, false)
+			done(err == nil)
+		})
+	})
 }
 
 // try finds what a link would copy and omit. If it fails for a missing permission, its error names the other missing ones too.

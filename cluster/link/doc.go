@@ -31,10 +31,11 @@
 //  8. A schema id never gets a second meaning: the source's schemas are mirrored or named, and new ids avoid the source's.
 //  9. A repeated EndTxn is confirmed only if the source has completed that commit, and a planned promotion has taken all its topics.
 //  10. A mirror is at least as durable as its source, unless the operator chooses otherwise. What differs is named.
-//  11. A batch is forwarded only while its mirror is current, is sent once, and is acknowledged only when the mirror has committed it.
+//  11. A batch is forwarded only while its mirror is current, is sent once, and is acknowledged when the mirror has committed it.
+//     One without a producer id waits only briefly for that, because its retry would be a duplicate; a failover counts these.
 //  12. A forwarded producer has an id that no other cluster gives out, so the source and the promoted topic both know its retries.
-//  13. A group gets its first member here only when it has none at the source, and its last offsets are copied. One that the
-//     source was never seen to have does not wait for a source that is lost.
+//  13. A group gets its first member here only when it has none at the source, and its last offsets are copied. Only a group that
+//     is in the middle of a move waits for a source that is lost.
 //
 // cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, holdup.go rule 5, topics.go, acls.go and leftovers.go rule 6,
 // omissions.go rule 7, schemas.go rule 8, commits.go rule 9, topic_settings.go rule 10, and forwarding.go

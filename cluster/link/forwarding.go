@@ -15,8 +15,8 @@ import (
 //	sending <──────────> holding ────────────────────────> holding ────────────────> appending
 //	     release, or the hold expires
 //
-// Holding only makes a promotion quiet. No record depends on it, so it is not stored: wherever the mirror is cut, it has every batch
-// that was acknowledged, and knows the producers of those that were not.
+// A hold is not stored, because no idempotent producer depends on it: wherever the mirror is cut, it has every such batch that was
+// acknowledged, and knows the producers of those that were not.
 
 // verdict says what happens to a client's batch.
 type verdict int8
@@ -44,6 +44,8 @@ type forwarding struct {
 	unanswered []int64
 	// accepted has the offsets from counted on that the source has given to batches, in order.
 	accepted []offsetRange
+	// exposedEnd is past the last batch that may be acknowledged although the mirror lacks it. Another leader may have sent it.
+	exposedEnd int64
 }
 
 // offsetRange is the offsets from first to next, exclusive.
@@ -88,7 +90,7 @@ func (f *forwarding) answered(floor int64, got offsetRange, now time.Time) {
 // saw notes an end of the source.
 func (f *forwarding) saw(end int64, now time.Time) {
 	if f.quietSince.IsZero() {
-		f.counted, f.quietSince = end, now
+		f.counted, f.exposedEnd, f.quietSince = end, end, now
 	}
 	f.end = max(f.end, end)
 	f.count(now)
@@ -114,6 +116,17 @@ func (f *forwarding) count(now time.Time) {
 	}
 }
 
+// expose notes an accepted batch without a producer id. Its acknowledgement waits for the mirror only briefly.
+func (f *forwarding) expose(got offsetRange) { f.exposedEnd = max(f.exposedEnd, got.next) }
+
+// exposed is operations.MirrorTraffic.Exposed.
+func (f *forwarding) exposed(highWatermark int64) int64 {
+	if f.quietSince.IsZero() {
+		return operations.Unknown
+	}
+	return max(0, f.exposedEnd-highWatermark)
+}
+
 // quietMs is operations.MirrorTraffic.QuietMs.
 func (f *forwarding) quietMs(now time.Time) int64 {
 	if f.quietSince.IsZero() {
@@ -124,8 +137,11 @@ func (f *forwarding) quietMs(now time.Time) int64 {
 
 // groupState is what a broker knows about a group whose first member wants to join here.
 type groupState struct {
-	// expected means that the link has copied offsets of the group, or has just seen it at the source.
-	expected bool
+	// hasCopy means that the link has copied offsets of the group, and seen that the source has just had the group.
+	// forwards means that the link serves a move, and not a second site.
+	hasCopy, seen, forwards bool
+	// asking means that the source has yet to respond or fail.
+	asking bool
 	// answered means that its coordinator at the source has responded, and atSource that it may read a mirrored topic.
 	answered, atSource bool
 	// active means that it has members there, and copied that this cluster has its last offsets.
@@ -135,14 +151,16 @@ type groupState struct {
 // The reasons for which members wait. They name no topic, because whoever may describe the group sees them.
 const (
 	waitsForMembers = "it still has members at the source"
-	waitsForOffsets = "its last offsets are not copied yet"
+	waitsForOffsets = "its last offsets are not copied yet; if that lasts, kserver link status names the cause"
 	waitsForSource  = "the source cannot be asked whether it has members there"
 )
 
-// wait returns why the members must wait, or "". A group that was never seen at the source does not depend on it.
+// wait returns why the members must wait, or "". A group that the source is not known to have never depends on it, and a second
+// site must work when the source is lost.
 func (g groupState) wait() string {
+	needsAnswer := g.seen || (g.hasCopy && (g.forwards || g.asking))
 	switch {
-	case !g.answered && g.expected:
+	case !g.answered && needsAnswer:
 		return waitsForSource
 	case !g.atSource:
 		return ""

@@ -18,6 +18,8 @@ import (
 //	saw end=N                    a fetch response with that high watermark
 //	batch name=A                 a client's batch; state=STATE is the mirror's, and with "lagging" it is not current
 //	answer name=A first=N next=N the source's response; without offsets, it was an error or was lost
+//	                             with "plain", the batch has no producer id
+//	exposed end=N                what a failover would say about a mirror with that high watermark
 //	hold until=S                 a promotion's request
 //	join                         a new member, with a line of groupState's fields for each case
 //
@@ -58,9 +60,14 @@ func (s *forwardingScript) run(t *testing.T, d *datadriven.TestData) string {
 		return [...]string{sendToSource: "send", holdBatch: "hold", appendHere: "append here", refuseBatch: "refuse"}[verdict]
 	case "join":
 		return scriptJoins(d.Input)
+	case "exposed":
+		return fmt.Sprint(s.exposed(end))
 	case "saw":
 		s.saw(end, now)
 	case "answer":
+		if d.HasArg("plain") {
+			s.expose(got)
+		}
 		s.answered(s.floors[name], got, now)
 	case "hold":
 		s.heldUntil = time.Unix(until, 0)
@@ -78,7 +85,8 @@ func scriptJoins(cases string) (text string) {
 	for line := range strings.SplitSeq(cases, "\n") {
 		has := func(word string) bool { return strings.Contains(line, word) }
 		g := groupState{
-			expected: has("expected"), answered: !has("unknown"), atSource: has("at-source"), active: has("active"), copied: has("copied"),
+			hasCopy: has("has-copy"), seen: has("seen"), forwards: has("forwards"), asking: has("asking"),
+			answered: !has("unknown") && !has("asking"), atSource: has("at-source"), active: has("active"), copied: has("copied"),
 		}
 		text += line + ": " + cmp.Or(g.wait(), "joins") + "\n"
 	}

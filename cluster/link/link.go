@@ -52,9 +52,16 @@ type link struct {
 	leftOut map[string]error
 
 	// Any goroutine reads these.
-	name   string
-	bytes  atomic.Int64
-	latest atomic.Pointer[operations.LinkStatus]
+	name       string
+	bytes      atomic.Int64
+	latest     atomic.Pointer[operations.LinkStatus]
+	configured atomic.Pointer[configuration]
+}
+
+// configuration is a copy of a link's fields.
+type configuration struct {
+	metadata.Link
+	selection
 }
 
 // mirror is a topic of the link in one image. It never changes, so any goroutine may read it.
@@ -92,7 +99,7 @@ func (m *Manager) newLink(stored metadata.Link) *link {
 	l := &link{
 		m: m, name: stored.Name, logger: m.cfg.Logger.With("link", stored.Name), fetchers: map[fetcherKey]*fetcher{},
 		tasks: serial.Tasks{Clock: m.cfg.Clock, Executor: m.requests.Executor}, leftOut: map[string]error{},
-		outboxes: map[int32]*outbox{}, joins: joins{asked: map[string][]func(groupState){}, waiting: map[string]*waitingGroup{}},
+		outboxes: map[int32]*outbox{}, joins: joins{asked: map[string][]func(groupState){}, groups: map[string]*joiningGroup{}},
 	}
 	l.configure(stored)
 	return l
@@ -120,6 +127,7 @@ func (l *link) configure(to metadata.Link) {
 	}
 	l.Link, l.described = to, time.Time{}
 	l.selects, _ = newSelection(&to.Settings) // checkSettings has accepted them
+	l.configured.Store(&configuration{to, l.selects})
 	l.rate.SetRate(float64(cmp.Or(to.Settings.Rate, math.MaxInt64)))
 }
 

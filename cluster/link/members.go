@@ -1,9 +1,11 @@
 package link
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"kserver/cluster/coordinator/group"
@@ -21,6 +23,8 @@ const (
 	joinTimeout = 3 * time.Second
 	// minJoinInterval is the shortest time between two rounds of questions.
 	minJoinInterval = 500 * time.Millisecond
+	// answerLifetime is how long an answer that came too late for a join serves the member's next attempts.
+	answerLifetime = 2 * joinTimeout
 	// waitLifetime is how long a group counts as waiting after a member's last attempt.
 	waitLifetime = 30 * time.Second
 )
@@ -29,30 +33,38 @@ const (
 type joins struct {
 	asked   map[string][]func(groupState) // for the next round
 	running bool
-	// waiting has the groups that were refused lately.
-	waiting map[string]*waitingGroup
+	// groups has those that have lately tried to join, and were not admitted.
+	groups map[string]*joiningGroup
 }
 
-type waitingGroup struct {
-	why string
-	at  time.Time
+type joiningGroup struct {
+	why     string
+	triedAt time.Time
+	// last is the result of the last round, and seen means that any round has found the group.
+	last   groupState
+	lastAt time.Time
+	seen   bool
 	// since is the first snapshot with the group's last offsets, which are in offsets. A mirror that lags never reaches the newest one.
 	since   *snapshot
 	offsets []group.CopiedOffset
 }
 
-// Admit calls done with nil when a new member may join a group, or else with a retriable error.
-func (m *Manager) Admit(name string, done func(*protocol.Error)) {
+func (g *joiningGroup) abandoned(now time.Time) bool { return now.Sub(g.triedAt).Abs() > waitLifetime }
+
+// Admit calls done with nil when a new member may join a group, or else with a retriable error. topics is the member's subscription,
+// or empty if that is not known.
+func (m *Manager) Admit(name string, topics []string, done func(*protocol.Error)) {
 	if !m.image().HasLinks() || planted.Is(planted.MirrorAdmitsMembers) {
 		done(nil)
 		return
 	}
-	m.post(func() { m.requests.Go(func(t *serial.Task) { done(m.admit(t, name)) }) })
+	m.post(func() { m.requests.Go(func(t *serial.Task) { done(m.admit(t, name, topics)) }) })
 }
 
-func (m *Manager) admit(t *serial.Task, name string) *protocol.Error {
+func (m *Manager) admit(t *serial.Task, name string, topics []string) *protocol.Error {
 	links := slices.DeleteFunc(slices.Clone(*m.links.Load()), func(l *link) bool {
-		return !l.selects.group(name) || !slices.ContainsFunc(l.mirrors, (*mirror).copies)
+		reads := l.copiesAny(topics) || (len(topics) == 0 && slices.ContainsFunc(l.mirrors, (*mirror).copies))
+		return !reads || !l.selects.group(name)
 	})
 	if len(links) == 0 {
 		return nil
@@ -62,39 +74,37 @@ func (m *Manager) admit(t *serial.Task, name string) *protocol.Error {
 		return &protocol.Error{Code: here.Code}
 	}
 	for _, l := range links {
-		mirrored := func(topics map[string]bool) bool {
-			return slices.ContainsFunc(l.mirrors, func(m *mirror) bool { return m.copies() && topics[m.Name] })
-		}
-		if here.Members || mirrored(here.Own) { // it has moved
+		if here.Members || l.copiesAny(here.Own) { // it has moved
 			continue
 		}
-		state := serial.Within(t, joinTimeout, groupState{}, func(done func(groupState)) { l.askAbout(name, done) })
-		state.expected = mirrored(here.Copied) || l.joins.waiting[name] != nil
-		why := state.wait()
-		if l.noteWait(name, why); why != "" {
+		if why := l.whyWait(t, name, l.copiesAny(here.Copied)); why != "" {
 			return protocol.Errorf(protocol.CoordinatorLoadInProgress, "The group waits for a cluster link: %s.", why)
 		}
 	}
 	return nil
 }
 
-// noteWait also forgets the groups whose members have given up.
-func (l *link) noteWait(name, why string) {
-	now, waiting := l.m.now(), l.joins.waiting
-	if why == "" {
-		delete(waiting, name)
-	} else {
-		l.waitingGroup(name).why = why
-	}
-	maps.DeleteFunc(waiting, func(_ string, g *waitingGroup) bool { return now.Sub(g.at).Abs() > waitLifetime })
+func (l *link) copiesAny(topics []string) bool {
+	return slices.ContainsFunc(topics, func(name string) bool {
+		i, found := slices.BinarySearchFunc(l.mirrors, name, func(m *mirror, name string) int { return strings.Compare(m.Name, name) })
+		return found && l.mirrors[i].copies()
+	})
 }
 
-func (l *link) waitingGroup(name string) *waitingGroup {
-	if l.joins.waiting[name] == nil {
-		l.joins.waiting[name] = &waitingGroup{}
+// whyWait asks the source about a group, and returns groupState.wait.
+func (l *link) whyWait(t *serial.Task, name string, hasCopy bool) string {
+	g := cmp.Or(l.joins.groups[name], &joiningGroup{})
+	l.joins.groups[name], g.triedAt = g, l.m.now()
+	state := serial.Within(t, joinTimeout, groupState{asking: true}, func(done func(groupState)) { l.askAbout(name, done) })
+	if state.asking && l.m.now().Sub(g.lastAt).Abs() <= answerLifetime {
+		state = g.last
 	}
-	l.joins.waiting[name].at = l.m.now()
-	return l.joins.waiting[name]
+	state.hasCopy, state.seen, state.forwards = hasCopy, g.seen, len(l.Settings.Forward) > 0
+	g.why = state.wait()
+	if g.why == "" {
+		delete(l.joins.groups, name)
+	}
+	return g.why
 }
 
 // Waits calls done with the reason for which the members of each group wait, or "".
@@ -107,7 +117,7 @@ func (m *Manager) Waits(groups []string, done func(reasons []string)) {
 	m.post(func() {
 		for _, l := range *m.links.Load() {
 			for i, name := range groups {
-				if g := l.joins.waiting[name]; g != nil && g.why != "" && m.now().Sub(g.at).Abs() <= waitLifetime {
+				if g := l.joins.groups[name]; g != nil && g.why != "" && !g.abandoned(m.now()) {
 					reasons[i] = "members wait for link " + l.Name + ": " + g.why
 				}
 			}
@@ -135,8 +145,12 @@ func (l *link) keepAsking(t *serial.Task) {
 		asked, began := l.joins.asked, l.m.now()
 		l.joins.asked = map[string][]func(groupState){}
 		names := slices.Sorted(maps.Keys(asked))
+		maps.DeleteFunc(l.joins.groups, func(_ string, g *joiningGroup) bool { return g.abandoned(began) })
 		states := l.followGroups(t, names)
 		for _, name := range names {
+			if g := l.joins.groups[name]; g != nil {
+				g.last, g.lastAt, g.seen = states[name], l.m.now(), g.seen || states[name].atSource
+			}
 			for _, done := range asked[name] {
 				done(states[name])
 			}
@@ -183,7 +197,7 @@ func (l *link) copyLastOffsets(t *serial.Task, s *snapshot) (stored []string) {
 	v := l.gather(t)
 	holdups := map[*snapshot]*holdup{s: l.findHoldup(v, s)}
 	s.groups = slices.DeleteFunc(s.groups, func(g *sourceGroup) bool {
-		w := l.waitingGroup(g.name)
+		w := cmp.Or(l.joins.groups[g.name], &joiningGroup{})
 		if w.since == nil || holdups[s] == nil || !reflect.DeepEqual(w.offsets, g.offsets) {
 			w.since, w.offsets = s, g.offsets
 		}

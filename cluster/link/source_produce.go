@@ -176,6 +176,9 @@ func (b *Batch) answered(outcome Outcome, now time.Time) {
 	if outcome.Err == nil {
 		got = offsetRange{outcome.Info.FirstOffset, outcome.Info.LastOffset + 1}
 	}
+	if !b.Records.HasProducerID() {
+		b.led.forwarding.expose(got)
+	}
 	b.led.forwarding.answered(b.floor, got, now)
 	b.end(outcome)
 }

@@ -56,7 +56,7 @@ func (l *link) gatherAfter(t *serial.Task, req *NodeRequest) *view {
 func (v *view) of(m *mirror, index int) progress {
 	p, ok := v.reports[reportKey{m.partitionID(index), m.Partitions[index].LeaderEpoch}]
 	if !ok {
-		p.MirrorPartition, p.QuietMs = unknownPartition(int32(index)), operations.Unknown
+		p.MirrorPartition, p.QuietMs, p.Exposed = unknownPartition(int32(index)), operations.Unknown, operations.Unknown
 		p.Problem = "the mirror has no leader, or its leader has not reported"
 	}
 	return p
@@ -158,18 +158,21 @@ func (v *view) trafficOf(m *mirror) *operations.MirrorTraffic {
 	sum := v.traffic[m.Name]
 	sum.QuietMs = math.MaxInt64
 	for i := range m.Partitions {
-		sum.QuietMs = min(sum.QuietMs, v.of(m, i).QuietMs)
+		own := v.of(m, i)
+		sum.QuietMs, sum.Exposed = min(sum.QuietMs, own.QuietMs), known(sum.Exposed, own.Exposed, sum.Exposed+own.Exposed)
 	}
 	return &sum
 }
 
-func addLag(a, b operations.MirrorLag) operations.MirrorLag {
-	known := func(x, y, result int64) int64 {
-		if x < 0 || y < 0 {
-			return operations.Unknown
-		}
-		return result
+// known returns result, unless x or y is operations.Unknown.
+func known(x, y, result int64) int64 {
+	if x < 0 || y < 0 {
+		return operations.Unknown
 	}
+	return result
+}
+
+func addLag(a, b operations.MirrorLag) operations.MirrorLag {
 	return operations.MirrorLag{
 		Records: known(a.Records, b.Records, a.Records+b.Records), Ms: known(a.Ms, b.Ms, max(a.Ms, b.Ms)),
 		ContactMs: known(a.ContactMs, b.ContactMs, max(a.ContactMs, b.ContactMs)),

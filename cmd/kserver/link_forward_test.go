@@ -18,6 +18,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 )
 
@@ -248,6 +249,57 @@ func TestForwardingToASlowSource(t *testing.T) {
 	sequences[0].refused(0, protocol.RequestTimedOut, "It may have stored them") // the memory is free again
 }
 
+// The source confirms a record, and never lets the mirror have it.
+func TestForwardingToASourceThatWithholds(t *testing.T) {
+	t.Parallel()
+	source, target := newOddSource(t, "delete", 0), startBroker(t)
+	close(source.produces)
+	u := userOf(t, target)
+	u.run(exitOK, words("link create prod --topics orders --forward orders --source "+source.address.String())...)
+	u.awaitMirrored(1)
+	var stored atomic.Int64
+	source.change(func() {
+		source.edit = func(r kmsg.Response) {
+			if resp, ok := r.(*kmsg.ProduceResponse); ok {
+				partitions := []kmsg.ProduceResponseTopicPartition{{BaseOffset: stored.Add(1)}}
+				resp.Topics = []kmsg.ProduceResponseTopic{{Topic: "orders", Partitions: partitions}}
+			}
+		}
+	})
+	r := &kgo.Record{Topic: "orders"}
+	err := clientOf(t, target, kgo.DisableIdempotentWrite(), kgo.RecordRetries(0)).ProduceSync(t.Context(), r).FirstErr()
+	if err != nil || r.Offset != 1 || stored.Load() != 1 {
+		t.Errorf("offset %d, stored %d times: %v", r.Offset, stored.Load(), err)
+	}
+	u.contains(exitOK, "link failover prod", "topic orders: acknowledged forwarded records that are missing", "at most 1")
+}
+
+func TestForwardedTopicsStayTheSources(t *testing.T) {
+	t.Parallel()
+	_, address, stop := linkSource(t)
+	target := startBroker(t)
+	u, cl := userOf(t, target), clientOf(t, target, client.PrivateAPIs()...)
+	u.run(exitOK, words("link create prod --topics .* --forward orders.* --source "+address)...)
+	stop()
+	u.run(exitOK, words("topic delete orders")...)
+	req := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}, {Topic: new("own")}}}
+	if _, err := req.RequestWith(t.Context(), cl); err != nil {
+		t.Fatal(err)
+	}
+	u.awaitOutput("own", words("topic list")...)
+	u.run(client.ExitNotFound, words("topic describe orders")...)
+
+	// The commands of the last release send no patterns.
+	settings := operations.LinkSettings{Source: []string{address}, Topics: []string{".*"}, ExcludeGroups: []string{"g"}}
+	change := operations.AlterLink{Action: operations.LinkAlter, Name: "prod", Settings: &settings}
+	if _, err := client.AlterLink(t.Context(), cl, change); err != nil {
+		t.Fatal(err)
+	}
+	u.contains(exitOK, "link status prod", "forward orders.* exclude-groups g")
+	u.contains(exitOK, "link alter prod --forward=", "forward orders.* -> none")
+	u.contains(exitOK, "link status prod", "topics .* exclude-groups g")
+}
+
 func TestForwardingNeedsWriteAndNoLoop(t *testing.T) {
 	t.Parallel()
 	source, ann := adminAndAnn(t)
@@ -268,6 +320,8 @@ func TestForwardingNeedsWriteAndNoLoop(t *testing.T) {
 	source.run(exitOK, words("acl remove --user ann --topic orders write")...)
 	s.refused(1, protocol.NotEnoughReplicas, "denies the link's user Write")
 	u.contains(exitOK, "link status prod", "the source denies the forwarded records of 1 topic")
+
+	u.contains(exitFailed, "link delete prod --delete-mirrors", "move the producers back")
 
 	third := userOf(t, startBroker(t))
 	third.contains(exitFailed, "link create next --topics orders --forward .* --source "+middle, "topic orders: it is a mirror at the source too")
@@ -351,4 +405,20 @@ func TestGroupFollows(t *testing.T) {
 			u.contains(exitOK, "group describe billing", "type "+name, "members 1")
 		})
 	}
+}
+
+// A second site's consumers start without the source, and those of its own topics whatever the source's do.
+func TestGroupsThatDoNotFollow(t *testing.T) {
+	t.Parallel()
+	source, address, stop := linkSource(t)
+	source.prints("a\n", words("consume orders --group standby -n 1")...)
+	_, read := member(t, address)
+	expectOffsets(t, read, 0)
+	u := userOf(t, startBroker(t))
+	u.run(exitOK, words("link create prod --topics orders --source "+address)...)
+	u.run(exitOK, words("produce own -v x")...)
+	u.prints("x\n", words("consume own --group billing -n 1")...)
+	u.awaitOutput("orders", words("group describe standby")...)
+	stop()
+	u.prints("b\n", words("consume orders --group standby -n 1")...)
 }

@@ -21,7 +21,8 @@ type LinkSettings struct {
 	Groups        []string `json:"groups,omitzero"`
 	ExcludeGroups []string `json:"exclude_groups,omitzero"`
 	ACLs          bool     `json:"acls,omitempty"`
-	// Forward selects the mirrors that accept records, and pass them to the source.
+	// Forward selects the mirrors that accept records, and pass them to the source. In LinkAlter, nil keeps the stored
+	// patterns, because the commands of 0.8.0 send back only the fields that they know.
 	Forward []string `json:"forward,omitzero"`
 	// Rate limits the bytes per second that each broker reads from the source. 0 is no limit.
 	Rate int64 `json:"rate,omitempty"`
@@ -197,6 +198,8 @@ type MirrorTraffic struct {
 	Direct    int64 `json:"direct_records"`
 	// QuietMs is for how long no partition is known to have had a direct record, or Unknown.
 	QuietMs int64 `json:"quiet_ms"`
+	// Exposed is the most forwarded records that were acknowledged, and that the mirror lacks, or Unknown. None has a producer id.
+	Exposed int64 `json:"exposed_records"`
 }
 
 // LinkStatus describes a link.

@@ -31,7 +31,8 @@ import (
 // unless the batch is compressed, so two records can share an offset. kserver rejects such a batch.
 //
 // v8 record errors (KIP-467) · v9 flexible · v10 leader hints (KIP-951) · v13 topic ids (KIP-516).
-// For transactions, see 00_produce_txn.go, and for mirrors 00_produce_forward.go. For topics that validate schemas, see package schemacheck.
+// For transactions, see 00_produce_txn.go, and for mirrors 00_produce_forward.go. For topics that validate schemas, see package
+// schemacheck.
 
 // adminClientID may write to internal topics, as in Kafka.
 const adminClientID = "__admin_client"
@@ -330,7 +331,9 @@ type appended struct {
 	topic     int // topic and index locate its entry in the response
 	index     int
 	info      engine.AppendInfo
-	atSource  bool // as in link.Outcome
+	// atSource is as in link.Outcome, and mirrorWait is then the limit of replica.Partition.WaitMirrored.
+	atSource   bool
+	mirrorWait time.Duration
 }
 
 // append appends to each partition and fills in the results known so far. It stops when an append
@@ -427,7 +430,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		d.highRatio = d.highRatio || info.Decompressed > produceLoopRatio*int64(len(rp.Records))
 		d.batches[i].Add(rp.Records, info.Recompressed)
 		if d.req.Acks != 0 && len(d.forwarded) == forwarded {
-			d.appended = append(d.appended, appended{p, i, j, info, false})
+			d.appended = append(d.appended, appended{partition: p, topic: i, index: j, info: info})
 		}
 	}
 	d.resp.Topics[i].Partitions = append(d.resp.Topics[i].Partitions, part)
@@ -619,7 +622,9 @@ func (d *delayedProduce) wait() {
 	for i := range d.appended {
 		a := &d.appended[i]
 		d.waits[i] = producePart{part: &d.resp.Topics[a.topic].Partitions[a.index]}
-		if already, err := a.partition.WaitAppended(a.info, d.req.Acks == -1 || a.atSource, d, int32(i)); already || err != nil {
+		if a.atSource {
+			a.partition.WaitMirrored(a.info, a.mirrorWait, d, int32(i))
+		} else if already, err := a.partition.WaitAppended(a.info, d.req.Acks == -1, d, int32(i)); already || err != nil {
 			d.Reached(int32(i), err)
 		}
 	}
@@ -692,8 +697,6 @@ func (d *delayedProduce) setWaitErrors() {
 		case w.err != nil:
 			topic, _ := d.b.Replicas.TopicByID(d.appended[i].partition.TopicID())
 			d.failPartition(w.part, topic, w.err)
-		case d.appended[i].pastCut():
-			d.failPartition(w.part, nil, errPastCut)
 		}
 	}
 }

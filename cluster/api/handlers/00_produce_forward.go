@@ -1,31 +1,29 @@
 package handlers
 
 import (
-	"bytes"
 	"time"
 
 	"kserver/cluster/link"
 	"kserver/cluster/replica"
 	"kserver/engine"
-	"kserver/internal/planted"
 	"kserver/protocol"
 	"kserver/protocol/operations"
-	"kserver/protocol/recordbatch"
 )
 
 // A batch for a mirror that forwards is checked like any other, and then passed to the link. The connection's next request waits
 // for the source's response, as it would at the source, which keeps the order. The response waits until the mirror has committed the
-// batch, whatever acks says, so a failover lacks no acknowledged record.
+// batch, whatever acks says, so that a failover does not lack it.
 
-var (
-	errForwardsNoTxn = protocol.Errorf(protocol.PolicyViolation,
-		"The topic is a mirror of a cluster link, which forwards no transactions. Write to the source cluster until kserver link promote.")
-	errPastCut = protocol.Errorf(protocol.NotEnoughReplicasAfterAppend, "The mirror was promoted before it had the records from its source.")
-)
+// maxMirrorWait limits that wait for a batch without a producer id. After a timeout, its retry would be stored again at the source,
+// and make the mirror lag even more.
+const maxMirrorWait = 2 * time.Second
+
+var errForwardsNoTxn = protocol.Errorf(protocol.PolicyViolation,
+	"The topic is a mirror of a cluster link, which forwards no transactions. Write to the source cluster until kserver link promote.")
 
 // forwarded is a batch for the link, and its place in the request.
 type forwarded struct {
-	link.Batch
+	*link.Batch
 	where position
 }
 
@@ -45,18 +43,22 @@ func (d *delayedProduce) prepareForward(p *replica.Partition, where position, re
 		return engine.AppendInfo{}, replica.ErrPromoting
 	}
 	info, err := p.Validate(records, o)
-	if err == nil { // a copy, because the link may still send it after the request has timed out
-		batch := link.Batch{Partition: p, Records: recordbatch.Batch(bytes.Clone(records)), ProduceVersion: d.req.Version}
-		d.forwarded = append(d.forwarded, forwarded{batch, where})
+	if err == nil {
+		d.forwarded = append(d.forwarded, forwarded{&link.Batch{Partition: p, ProduceVersion: d.req.Version}, where})
 	}
 	return info, err
 }
 
 // forward passes the batches to the link, and then the detached request back to its loop.
 func (d *delayedProduce) forward() {
+	if err := d.decodeAgain(); err != nil {
+		d.r.Close(err)
+		return
+	}
 	batches := make([]*link.Batch, len(d.forwarded))
-	for i := range d.forwarded {
-		batches[i] = &d.forwarded[i].Batch
+	for i, f := range d.forwarded {
+		f.Records = d.req.Topics[f.where.topic].Partitions[f.where.partition].Records
+		batches[i] = f.Batch
 	}
 	timeout := time.Duration(d.req.TimeoutMs) * time.Millisecond
 	d.b.Links.Forward(batches, timeout, func(left time.Duration) {
@@ -84,13 +86,12 @@ func (d *delayedProduce) takeForwarded() {
 			topic, _ := d.b.Replicas.TopicByID(f.Partition.TopicID())
 			d.failPartition(part, topic, f.Err)
 		case d.req.Acks != 0:
-			d.appended = append(d.appended, appended{f.Partition, f.where.topic, f.where.partition, f.Info, f.AtSource})
+			a := appended{partition: f.Partition, topic: f.where.topic, index: f.where.partition, info: f.Info, atSource: f.AtSource}
+			if !f.Records.HasProducerID() {
+				a.mirrorWait = min(maxMirrorWait, time.Duration(d.req.TimeoutMs)*time.Millisecond/2)
+			}
+			d.appended = append(d.appended, a)
 		}
 	}
 	d.forwarded = nil
-}
-
-// pastCut reports whether the offsets that the source gave belong to other records here.
-func (a *appended) pastCut() bool {
-	return a.atSource && (a.info.LastOffset >= a.partition.Leadership().Mirror.Cut && !planted.Is(planted.MirrorAcksPastCut))
 }

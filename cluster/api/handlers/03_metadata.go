@@ -29,6 +29,7 @@ import (
 // would name itself again, and clients ask another broker only when they have no connection.
 //
 // A topic that the policy does not let the request create gets POLICY_VIOLATION. In Kafka, it only stays unknown.
+// One that a cluster link would forward is never auto-created.
 //
 // Unlike in Kafka, a broker that knows no live broker lists itself, as when all stop together. After an
 // empty list, librdkafka may never connect again.
@@ -269,7 +270,7 @@ func (m *metadataTopics) byName(req *kmsg.MetadataRequest) {
 			code = protocol.CodeOf(err)
 		} else if m.create && !m.r.mayCreateTopic(name) {
 			code = refusedTopic
-		} else {
+		} else if !m.create || !m.b.Links.Reserves(name) {
 			m.missing = append(m.missing, name)
 		}
 		t := metadataTopic(&name, code)

@@ -3,6 +3,7 @@ package handlers
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/coordinator/group"
 	"kserver/protocol"
 )
 
@@ -21,10 +22,14 @@ func handle11JoinGroup(b *Broker, r *Request) {
 	}
 	r.Async()
 	client := groupClient(r)
-	refuse := func(code protocol.ErrorCode, _ *string) kmsg.Response {
-		return &kmsg.JoinGroupResponse{ErrorCode: int16(code), Generation: -1, Protocol: new("")}
+	join := func() { b.Groups.JoinGroup(client, req, func(resp *kmsg.JoinGroupResponse) { r.Reply(resp) }) }
+	if topics, consumes := group.Subscription(req); consumes && req.MemberID == "" {
+		newMember{req.Group, topics, joinRefusal}.admit(b, r, join)
+	} else {
+		join()
 	}
-	r.whenAdmitted(b, req.Group, req.MemberID == "", refuse, func() {
-		b.Groups.JoinGroup(client, req, func(resp *kmsg.JoinGroupResponse) { r.Reply(resp) })
-	})
+}
+
+func joinRefusal(code protocol.ErrorCode, _ *string) kmsg.Response {
+	return &kmsg.JoinGroupResponse{ErrorCode: int16(code), Generation: -1, Protocol: new("")}
 }

@@ -23,9 +23,17 @@ func handle68ConsumerGroupHeartbeat(b *Broker, r *Request) {
 	}
 	r.Async()
 	client := groupClient(r)
-	r.whenAdmitted(b, req.Group, req.MemberEpoch == 0, consumerRefusal, func() {
+	heartbeat := func() {
 		b.Groups.ConsumerGroupHeartbeat(client, req, func(resp *kmsg.ConsumerGroupHeartbeatResponse) { r.Reply(resp) })
-	})
+	}
+	switch {
+	case req.MemberEpoch != 0:
+		heartbeat()
+	case req.SubscribedTopicRegex != nil && *req.SubscribedTopicRegex != "":
+		newMember{req.Group, nil, consumerRefusal}.admit(b, r, heartbeat)
+	default:
+		newMember{req.Group, req.SubscribedTopicNames, consumerRefusal}.admit(b, r, heartbeat)
+	}
 }
 
 func consumerRefusal(code protocol.ErrorCode, message *string) kmsg.Response {

@@ -35,9 +35,14 @@ func handle88StreamsGroupHeartbeat(b *Broker, r *Request) {
 	}
 	r.Async()
 	client := groupClient(r)
-	r.whenAdmitted(b, req.Group, req.MemberEpoch == 0, streamsRefusal, func() {
+	heartbeat := func() {
 		b.Groups.StreamsGroupHeartbeat(client, req, func(resp *kmsg.StreamsGroupHeartbeatResponse) { r.Reply(resp) })
-	})
+	}
+	if req.MemberEpoch == 0 {
+		newMember{req.Group, nil, streamsRefusal}.admit(b, r, heartbeat)
+	} else {
+		heartbeat()
+	}
 }
 
 func streamsRefusal(code protocol.ErrorCode, message *string) kmsg.Response {

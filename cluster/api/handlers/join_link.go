@@ -6,16 +6,18 @@ import (
 	"kserver/protocol"
 )
 
-// whenAdmitted calls join, at once unless the request is a new member's. That one first waits until no cluster link finds its group
-// in use at the source, or gets the response of refuse. The request must be asynchronous.
-func (r *Request) whenAdmitted(b *Broker, group string, isNew bool, refuse func(protocol.ErrorCode, *string) kmsg.Response, join func()) {
-	if !isNew {
-		join()
-		return
-	}
-	b.Links.Admit(group, func(err *protocol.Error) {
+// newMember is a consumer that wants to join a group. topics is its subscription, or empty if that is not known.
+type newMember struct {
+	group  string
+	topics []string
+	refuse func(protocol.ErrorCode, *string) kmsg.Response
+}
+
+// admit calls join, unless a cluster link finds the group in use at its source. The request must be asynchronous.
+func (m newMember) admit(b *Broker, r *Request, join func()) {
+	b.Links.Admit(m.group, m.topics, func(err *protocol.Error) {
 		if err != nil {
-			r.Reply(refuse(err.Code, new(err.Text())))
+			r.Reply(m.refuse(err.Code, new(err.Text())))
 		} else {
 			join()
 		}

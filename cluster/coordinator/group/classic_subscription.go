@@ -3,6 +3,10 @@ package group
 import (
 	"encoding/binary"
 	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // errSubscription means that a consumer's metadata does not start with a valid
@@ -59,4 +63,13 @@ func addSubscribedTopics(topics map[string]struct{}, b []byte) error {
 		b = b[2+size:]
 	}
 	return nil
+}
+
+// Subscription returns the topics that a join names, or none if they are unknown. consumes is false for other protocol types.
+func Subscription(req *kmsg.JoinGroupRequest) (topics []string, consumes bool) {
+	named := make(map[string]struct{})
+	if req.ProtocolType == consumerProtocol && len(req.Protocols) > 0 && addSubscribedTopics(named, req.Protocols[0].Metadata) == nil {
+		topics = slices.Collect(maps.Keys(named))
+	}
+	return topics, req.ProtocolType == consumerProtocol
 }

@@ -178,8 +178,8 @@ func (c *Coordinator) Copies(partition int32, topics []string, done func([]Readi
 type Presence struct {
 	Code    protocol.ErrorCode
 	Members bool
-	// Copied and Own hold the topics in which it has offsets from a link, and offsets that it has committed to the mirror.
-	Copied, Own map[string]bool
+	// Own has the topics in which it has committed an offset here, and Copied the others with an offset from a link.
+	Copied, Own []string
 }
 
 // Presence describes a group for a link. done is called once.
@@ -189,18 +189,19 @@ func (c *Coordinator) Presence(id string, done func(Presence)) {
 			done(Presence{Members: true})
 			return
 		}
-		found := Presence{Copied: map[string]bool{}, Own: map[string]bool{}}
+		var found Presence
 		for name, partitions := range s.offsets[id] {
 			topic, _ := s.cfg.Topics.TopicByName(name)
-			mirroring := s.cfg.Mirroring(name)
+			mirroring, copied, own := s.cfg.Mirroring(name), false, false
 			for _, o := range partitions {
-				switch {
-				case o.predates(topic, mirroring):
-				case o.copied:
-					found.Copied[name] = true
-				default:
-					found.Own[name] = true
+				if !o.predates(topic, mirroring) {
+					copied, own = copied || o.copied, own || !o.copied
 				}
+			}
+			if own {
+				found.Own = append(found.Own, name)
+			} else if copied {
+				found.Copied = append(found.Copied, name)
 			}
 		}
 		done(found)
