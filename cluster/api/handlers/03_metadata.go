@@ -270,7 +270,7 @@ func (m *metadataTopics) byName(req *kmsg.MetadataRequest) {
 			code = protocol.CodeOf(err)
 		} else if m.create && !m.r.mayCreateTopic(name) {
 			code = refusedTopic
-		} else if !m.create || !m.b.Links.Reserves(name) {
+		} else if !m.create || !m.image.HasLinks() || !m.b.Links.Reserves(name) {
 			m.missing = append(m.missing, name)
 		}
 		t := metadataTopic(&name, code)
