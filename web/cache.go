@@ -13,6 +13,8 @@ const (
 	LoadTimeout = 30 * time.Second
 	// maxStaleAge is the age up to which Get returns a stale value while a load is in progress.
 	maxStaleAge = 2 * time.Minute
+	// maxOverdue is how long loads may hang or fail before Get withholds the stale value, which would look current.
+	maxOverdue = 10 * time.Second
 )
 
 // ErrPending means that a load is still in progress and there is no earlier value to return.
@@ -24,6 +26,7 @@ type Cache[T any] struct {
 	mu       sync.Mutex
 	value    T
 	loadedAt time.Time // zero if there is no value
+	dueAt    time.Time // when the first load after loadedAt began
 	running  *call[T]  // nil if no load is in progress
 }
 
@@ -43,8 +46,11 @@ func (c *Cache[T]) Get(ctx context.Context, maxAge, maxWait time.Duration, load 
 	if age >= maxAge && c.running == nil {
 		c.running = &call[T]{done: make(chan struct{})}
 		go c.run(c.running, load)
+		if !c.dueAt.After(c.loadedAt) {
+			c.dueAt = time.Now()
+		}
 	}
-	running := c.running
+	running, dueAt := c.running, c.dueAt
 	c.mu.Unlock()
 	if age < maxAge {
 		return last, nil
@@ -56,7 +62,7 @@ func (c *Cache[T]) Get(ctx context.Context, maxAge, maxWait time.Duration, load 
 		return zero, ctx.Err()
 	case <-time.After(maxWait):
 	}
-	if age > maxStaleAge {
+	if age > maxStaleAge || time.Since(dueAt) > maxOverdue {
 		return zero, ErrPending
 	}
 	return last, nil

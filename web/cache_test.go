@@ -31,5 +31,11 @@ func TestCache(t *testing.T) {
 		g.Invalidate()
 		time.Sleep(2 * time.Second)
 		expect("a load that started before Invalidate is not cached", LoadTimeout, 3, nil)
+		time.Sleep(time.Minute)
+		hang := func(ctx context.Context) (int32, error) { <-ctx.Done(); return 0, ctx.Err() }
+		if got, err := g.Get(t.Context(), time.Minute, maxOverdue+time.Second, hang); !errors.Is(err, ErrPending) {
+			t.Errorf("while a load hangs: got %d, %v", got, err)
+		}
+		time.Sleep(LoadTimeout)
 	})
 }

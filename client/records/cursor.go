@@ -199,9 +199,6 @@ func (s *steps) add(want *matcher, b recordbatch.Batch, r *recordbatch.Record, o
 	}
 	found := newRecord(b, r, listedRecord)
 	found.Partition, found.Offset, found.Time = partition, offset, time.UnixMilli(ms).UTC()
-	if max(found.KeySize, found.ValueSize) > listedRecord.bytes {
-		found.decodeWhole(r, want.topic, want.schemas)
-	}
 	s.held += found.memory()
 	s.list = append(s.list, step{found: found, records: 1, first: offset, end: offset + 1, firstMs: ms, lastMs: ms})
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
 )
@@ -72,6 +74,16 @@ func (m *matcher) setKey(key string) {
 			m.keys = append(m.keys, b)
 		}
 	}
+}
+
+// usualPartitions returns the partitions that Kafka's default partitioner chooses for the key.
+func (m *matcher) usualPartitions(count int) map[int32]bool {
+	usual := make(map[int32]bool)
+	choose := kgo.StickyKeyPartitioner(nil).ForTopic(m.topic)
+	for _, key := range m.keys {
+		usual[int32(choose.Partition(&kgo.Record{Key: key}, count))] = true
+	}
+	return usual
 }
 
 // selects reports whether the query has a key, a text or a filter. Only then are records decoded.

@@ -20,10 +20,12 @@ const (
 	Aborted Outcome = "aborted"
 	// Pending means that the record is past the last stable offset: its own transaction, or an earlier one, is still open.
 	Pending Outcome = "pending"
+	// Unknown means that the broker has not said in time how the transaction ended.
+	Unknown Outcome = "unknown"
 )
 
 // findOutcomes sets the Outcome of the transactional records in a list. It reads them again, because a broker names the aborted
-// transactions only in a fetch with read_committed.
+// transactions only in a fetch with read_committed. After an error, the remaining outcomes are Unknown.
 func findOutcomes(ctx context.Context, cl *kgo.Client, topic string, list []Record) error {
 	asked := make(map[int32]map[int64]*Record)
 	for i := range list {
@@ -31,7 +33,7 @@ func findOutcomes(ctx context.Context, cl *kgo.Client, topic string, list []Reco
 			if asked[r.Partition] == nil {
 				asked[r.Partition] = make(map[int64]*Record)
 			}
-			asked[r.Partition][r.Offset], r.Outcome = r, Pending
+			asked[r.Partition][r.Offset], r.Outcome = r, Unknown
 		}
 	}
 	if len(asked) == 0 {
@@ -49,8 +51,10 @@ func findOutcomes(ctx context.Context, cl *kgo.Client, topic string, list []Reco
 	for _, p := range stable {
 		var read piece
 		for _, offset := range slices.Sorted(maps.Keys(asked[p.Partition])) {
+			r := asked[p.Partition][offset]
 			if offset >= p.End {
-				break
+				r.Outcome = Pending
+				continue
 			}
 			if offset >= read.next {
 				read, err = t.read(ctx, p.Partition, offset, func(recordbatch.Batch, *recordbatch.Record, int64) bool { return true })
@@ -58,7 +62,6 @@ func findOutcomes(ctx context.Context, cl *kgo.Client, topic string, list []Reco
 					return err
 				}
 			}
-			r := asked[p.Partition][offset]
 			r.Outcome = ""
 			if slices.ContainsFunc(read.aborted, func(g Gap) bool { return g.From <= offset && offset < g.To }) {
 				r.Outcome = Aborted

@@ -45,6 +45,8 @@ const (
 	searchRecords = 2_000_000
 	searchBytes   = 256 << 20
 	searchTime    = 4 * time.Second
+	// detailTime limits the time to read the found records again, for their outcome or to decode them.
+	detailTime = 4 * time.Second
 	// searchesAtOnce limits the concurrent searches in this process. Further searches wait.
 	searchesAtOnce = 4
 	// heldBytes limits the records buffered for merging, over all partitions of a search. Each
@@ -63,6 +65,8 @@ type Result struct {
 	// Searched is the number of records examined, and Until the timestamp of the last one.
 	Searched int64
 	Until    time.Time
+	// UsualUntil is the timestamp up to which the usual partitions of the key were searched, if that is beyond Until.
+	UsualUntil time.Time
 	// Bytes is the number of bytes fetched.
 	Bytes int64
 	// Skipped counts unreadable batches: corrupt ones, and those that decompress to more than

@@ -31,7 +31,7 @@ type Record struct {
 	// Outcome says why consumers with read_committed do not see the record, or is "".
 	Outcome Outcome
 
-	// decoded holds the key and the value of a record that was decoded before it was truncated, or is nil.
+	// decoded holds the key and the value of a truncated record, decoded from the original, or is nil.
 	decoded []payload.Shown
 	// keyHeader and valueHeader hold the ids of schemas, even if Headers is truncated.
 	keyHeader, valueHeader []byte
@@ -44,17 +44,6 @@ func (r *Record) Show(topic string, schemas payload.Schemas) (key, value payload
 	}
 	return payload.Record(topic, payload.Input{Bytes: r.Key, Size: r.KeySize, SchemaHeader: r.keyHeader},
 		payload.Input{Bytes: r.Value, Size: r.ValueSize, SchemaHeader: r.valueHeader}, schemas)
-}
-
-// decodeWhole decodes the original of a truncated record, and keeps the start of each text. A schema cannot decode a part of a value.
-func (r *Record) decodeWhole(whole *recordbatch.Record, topic string, schemas payload.Schemas) {
-	key, value := payload.Record(topic, payload.Input{Bytes: whole.Key, SchemaHeader: r.keyHeader},
-		payload.Input{Bytes: whole.Value, SchemaHeader: r.valueHeader}, schemas)
-	for _, s := range []payload.Shown{key, value} {
-		s.Truncate(listedRecord.bytes)
-		s.Protobuf = nil // it points into the batch
-		r.decoded = append(r.decoded, s)
-	}
 }
 
 // schemaHeaders returns the last header for the schema of the key, and that for the value.
@@ -122,9 +111,6 @@ func (r *Record) memory() int {
 	n := 256 + len(r.Key) + len(r.Value) + len(r.keyHeader) + len(r.valueHeader)
 	for _, h := range r.Headers {
 		n += 64 + len(h.Name) + len(h.Value)
-	}
-	for _, s := range r.decoded {
-		n += len(s.Text)
 	}
 	return n
 }

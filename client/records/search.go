@@ -50,21 +50,34 @@ func Search(ctx context.Context, cl *kgo.Client, q Query) (Result, error) {
 		return Result{}, err
 	}
 	result, err := s.run(ctx)
-	if err == nil && !q.Committed {
-		err = findOutcomes(ctx, cl, q.Topic, result.Records)
+	if err != nil {
+		return result, err
 	}
-	return result, err
+	ctx, cancel := context.WithTimeout(ctx, detailTime)
+	defer cancel()
+	if !q.Committed {
+		_ = findOutcomes(ctx, cl, q.Topic, result.Records) // the records say what is unknown
+	}
+	s.topic.decodeLarge(ctx, result.Records, q.Schemas)
+	return result, nil
 }
 
 // search is a search in progress.
 type search struct {
+	topic   *topic
 	cursors []*cursor
 	want    *matcher
 	limit   int
-	most    int64 // the limit of records to examine
 	back    bool
-	until   time.Time // when to stop
+	began   time.Time
+	budget  budget
 	result  Result
+}
+
+// budget limits the cost of a search.
+type budget struct {
+	records, bytes int64
+	time           time.Duration
 }
 
 // begin finds out where to search.
@@ -93,11 +106,14 @@ func begin(ctx context.Context, cl *kgo.Client, q Query) (*search, error) {
 		q.Time = searchTime
 	}
 	t.pieceBytes = int32(min(max(firstBytes/max(len(places), 1), minPiece), pieceBytes))
-	s := &search{want: want, limit: min(max(q.Limit, 1), maxLimit), most: q.Most, back: q.Back, until: time.Now().Add(q.Time)}
+	s := &search{
+		topic: t, want: want, limit: min(max(q.Limit, 1), maxLimit), back: q.Back,
+		began: time.Now(), budget: budget{q.Most, searchBytes, q.Time},
+	}
 	for _, p := range places {
 		c := &cursor{
 			topic: t, partition: p.Partition, back: q.Back, want: want, held: heldBytes / len(places), window: firstWindow,
-			start: p.Start, end: p.End, read: p.At, place: p.At, until: s.until,
+			start: p.Start, end: p.End, read: p.At, place: p.At, until: s.began.Add(q.Time),
 		}
 		s.cursors = append(s.cursors, c)
 	}
@@ -178,7 +194,10 @@ func (s *search) place() string {
 }
 
 func (s *search) run(ctx context.Context) (Result, error) {
-	if err := s.merge(ctx); err != nil {
+	if err := s.fillAll(ctx, s.cursors); err != nil {
+		return s.result, err
+	}
+	if err := s.mergeAll(ctx); err != nil {
 		return s.result, err
 	}
 	s.result.Whole = !slices.ContainsFunc(s.cursors, func(c *cursor) bool { return !c.done() })
@@ -189,15 +208,30 @@ func (s *search) run(ctx context.Context) (Result, error) {
 	return s.result, nil
 }
 
-// merge takes steps from the cursors in timestamp order, until all are done or the search has reached
-// a limit.
-func (s *search) merge(ctx context.Context) error {
-	if err := s.fillAll(ctx, s.cursors); err != nil {
+// mergeAll searches all partitions. If that does not end within half the budget, a search for a key spends the rest on the key's usual
+// partitions, where it gets much further.
+func (s *search) mergeAll(ctx context.Context) error {
+	usual := s.want.usualPartitions(len(s.topic.detail.Partitions))
+	favored := slices.DeleteFunc(slices.Clone(s.cursors), func(c *cursor) bool { return c.done() || !usual[c.partition] })
+	if len(favored) == 0 || len(favored) == len(s.cursors) {
+		return s.merge(ctx, s.cursors, s.budget, &s.result.Until)
+	}
+	half := budget{s.budget.records / 2, s.budget.bytes / 2, s.budget.time / 2}
+	if err := s.merge(ctx, s.cursors, half, &s.result.Until); err != nil || len(s.result.Records) >= s.limit {
 		return err
 	}
+	if err := s.fillAll(ctx, favored); err != nil {
+		return err
+	}
+	return s.merge(ctx, favored, s.budget, &s.result.UsualUntil)
+}
+
+// merge takes steps from filled cursors in timestamp order, until all are done or the search has reached a limit. It sets until to the
+// time of the last step.
+func (s *search) merge(ctx context.Context, cursors []*cursor, most budget, until *time.Time) error {
 	for {
 		var c *cursor
-		for _, other := range s.cursors {
+		for _, other := range cursors {
 			if !other.done() && (c == nil || s.before(other, c)) {
 				c = other
 			}
@@ -205,17 +239,17 @@ func (s *search) merge(ctx context.Context) error {
 		if c == nil {
 			return nil
 		}
-		s.result.Until = time.UnixMilli(c.next()).UTC()
+		*until = time.UnixMilli(c.next()).UTC()
 		taken := c.take()
 		s.result.Searched += taken.records
 		if taken.found != nil {
 			s.result.Records = append(s.result.Records, *taken.found)
 		}
-		if len(s.result.Records) >= s.limit || s.result.Searched >= s.most {
+		if len(s.result.Records) >= s.limit || s.result.Searched >= most.records {
 			return nil
 		}
-		if len(c.steps) == 0 && (s.result.Bytes >= searchBytes || !time.Now().Before(s.until)) {
-			s.takeRuns(s.cursors)
+		if len(c.steps) == 0 && (s.result.Bytes >= most.bytes || time.Since(s.began) >= most.time) {
+			s.takeRuns(cursors)
 			return nil
 		}
 		began := time.Now()
@@ -265,7 +299,7 @@ func (s *search) add(p piece) {
 	s.result.Skipped += p.skipped
 }
 
-// fillAll reads the first piece of each partition, fillsAtOnce at a time.
+// fillAll fills the cursors, fillsAtOnce at a time.
 func (s *search) fillAll(ctx context.Context, cursors []*cursor) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

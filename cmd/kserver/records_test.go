@@ -161,6 +161,24 @@ func TestSearchKey(t *testing.T) {
 	}
 }
 
+func TestSearchGetsFurtherInTheUsualPartition(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.create("t", 10)
+	key := []byte("customer")
+	usual := int32(kgo.StickyKeyPartitioner(nil).ForTopic("t").Partition(&kgo.Record{Key: key}, 10))
+	r.produce(&kgo.Record{Topic: "t", Partition: usual, Key: key, Timestamp: time.UnixMilli(1)})
+	var later []*kgo.Record
+	for i := range int32(1000) {
+		later = append(later, &kgo.Record{Topic: "t", Partition: i % 10, Timestamp: time.UnixMilli(int64(2 + i))})
+	}
+	r.produce(later...)
+	got, err := records.Search(t.Context(), r.client, records.Query{Topic: "t", Key: string(key), Limit: 9, Back: true, Most: 600})
+	if err != nil || len(got.Records) != 1 || got.Whole || !got.UsualUntil.Before(got.Until) {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
 // TestSearchTransactions checks that a search never returns markers, and returns aborted records only on request.
 func TestSearchTransactions(t *testing.T) {
 	t.Parallel()

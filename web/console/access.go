@@ -65,9 +65,9 @@ func showUsers(v *visit) (any, error) {
 // aclRow is one ACL.
 type aclRow struct{ Principal, Host, Permission, Operation, Resource, Name, Pattern string }
 
-// User returns the principal's name, or the principal if the commands would take that name for another user's principal.
+// User returns the principal's name, or the principal if the commands would take that name for none, or for another principal.
 func (r aclRow) User() string {
-	if name := strings.TrimPrefix(r.Principal, userPrefix); !strings.HasPrefix(name, userPrefix) {
+	if name := strings.TrimPrefix(r.Principal, userPrefix); name != "" && !strings.HasPrefix(name, userPrefix) {
 		return name
 	}
 	return r.Principal

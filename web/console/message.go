@@ -45,6 +45,7 @@ var withheld = map[records.Outcome]string{
 	records.Aborted: "The transaction of this message was aborted. Consumers with read_committed never see it, so it cannot be sent again.",
 	records.Pending: "The transaction of this message, or an earlier one, is still open. Until that ends, consumers with read_committed " +
 		"do not see the message, and it cannot be sent again.",
+	records.Unknown: "It is not known whether the transaction of this message was committed, so it cannot be sent again now.",
 }
 
 // Around returns the URL that lists the partition's messages, starting with this message.

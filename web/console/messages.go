@@ -74,7 +74,11 @@ func (s messageSearch) Summary() string {
 	if s.Whole {
 		return found + "; " + end + "."
 	}
-	return found + ", searched until " + moment(s.Until) + "."
+	found += ", searched until " + moment(s.Until)
+	if !s.UsualUntil.IsZero() {
+		found += ", and in the key's usual partition until " + moment(s.UsualUntil)
+	}
+	return found + "."
 }
 
 // Warning describes what could not be searched, or returns "".
@@ -212,10 +216,10 @@ func showMessages(v *visit) (any, error) {
 	if !s.Whole || s.OldestFirst() { // newer records may come at any time
 		s.More = s.with("at", s.Next)
 	}
-	if s.OldestFirst() && s.Whole {
-		s.Live = s.More
+	if most := messageLimits[len(messageLimits)-1]; s.OldestFirst() && s.Whole {
+		s.Live = s.with("at", s.Next, "limit", most)
 	} else if !s.OldestFirst() && q.From == "" && q.At == "" {
-		s.Live = s.Other
+		s.Live = s.with("order", "old", "at", s.Begin, "limit", most)
 	}
 	return s, nil
 }

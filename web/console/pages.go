@@ -304,12 +304,16 @@ func (h *handler) offered(links []link) []link {
 
 // done completes a change: it redirects to path, where the notice is shown once.
 func (v *visit) done(path, notice string) error {
+	v.submission.path, v.submission.notice = path, notice
+	v.cluster.invalidate()
+	return v.redirect(path, notice)
+}
+
+func (v *visit) redirect(path, notice string) error {
 	at, err := url.Parse(path)
 	if err != nil {
 		return err
 	}
-	v.submission.path, v.submission.notice = path, notice
-	v.cluster.invalidate()
 	query := at.Query()
 	query.Set("notice", v.handler.notices.put(notice))
 	at.RawQuery = query.Encode()

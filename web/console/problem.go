@@ -94,12 +94,12 @@ func explain(err error) *failure {
 	return say(http.StatusInternalServerError, "%s", err)
 }
 
-// listAdvice matches the end of a message that advises a command which only lists names. The console has pages for that.
-var listAdvice = lazy.Regexp(`; kserver \w+ list lists [^;]*`)
+// terminalAdvice matches the advice of a command which only lists names, because the console has pages for that, and of a timeout.
+var terminalAdvice = lazy.Regexp(`; kserver \w+ list lists [^;]*| \(--timeout\)`)
 
 // forPage returns the message of a command without what belongs on a terminal.
 func forPage(f *client.Failure) string {
-	return listAdvice().ReplaceAllString(strings.ReplaceAll(f.Message, "\nkserver: ", "; "), "")
+	return terminalAdvice().ReplaceAllString(strings.ReplaceAll(f.Message, "\nkserver: ", "; "), "")
 }
 
 // unreachable reports whether a request has failed for lack of a connection.

@@ -48,7 +48,7 @@ func (s *submissions) once(change func(v *visit) error) func(v *visit) error {
 		v.submission.Lock()
 		defer v.submission.Unlock()
 		if v.submission.path != "" {
-			return v.done(v.submission.path, v.submission.notice)
+			return v.redirect(v.submission.path, v.submission.notice+" The form was submitted again, which changed nothing more.")
 		}
 		return change(v)
 	}

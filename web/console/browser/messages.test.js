@@ -120,6 +120,17 @@ test("a double click sends once", async () => {
 	assert.equal(await site.kserver("consume", "once", "-e"), "x\nx\n");
 });
 
+test("a form that the Back button shows sends again", async () => {
+	await site.kserver("topic", "create", "back", "--partitions", "1");
+	const page = await site.visit("/messages/send?topic=back");
+	for (const offset of [0, 1]) {
+		await page.getByLabel("Value", { exact: true }).fill("x");
+		await page.getByRole("button", { name: "Send", exact: true }).click();
+		await page.getByText(`Sent to partition 0. Its offset is ${offset}.`).waitFor();
+		await page.goBack();
+	}
+});
+
 /**
  * Edits and resends the first message in partition 1 of a topic.
  * @param {string} topic

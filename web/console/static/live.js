@@ -3,11 +3,10 @@
 import { poll } from "./poll.js";
 
 /**
- * Reports whether two nodes are probably the same part of a page.
- * @param {Node & {id?: string}} a
- * @param {Node & {id?: string}} b
+ * Returns what tells a node from its siblings. A row is known by the name in its first cell, so a focused link keeps its target.
+ * @param {Node & {id?: string}} node
  */
-const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id;
+const identity = (node) => `${node.nodeName} ${node.id} ${node instanceof HTMLTableRowElement ? node.cells[0]?.firstChild?.textContent : ""}`;
 
 /**
  * Makes a node equal to another, whose children it may take.
@@ -24,15 +23,14 @@ function update(shown, next) {
 		if (name !== "open" && !next.hasAttribute(name)) shown.removeAttribute(name);
 	}
 	for (const { name, value } of next.attributes) shown.setAttribute(name, value);
-	const unused = [...shown.childNodes];
+	const unused = Map.groupBy(shown.childNodes, identity);
 	const children = [...next.childNodes].map((child) => {
-		const i = unused.findIndex((old) => alike(old, child));
-		if (i < 0) return child;
-		const [old] = unused.splice(i, 1);
+		const old = unused.get(identity(child))?.shift();
+		if (!old) return child;
 		update(old, child);
 		return old;
 	});
-	for (const old of unused) old.remove();
+	for (const old of [...unused.values()].flat()) old.remove();
 	children.forEach((child, i) => {
 		if (shown.childNodes[i] !== child) shown.insertBefore(child, shown.childNodes[i] ?? null);
 	});

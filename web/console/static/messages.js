@@ -16,7 +16,8 @@ function show(page) {
 		(list.dataset.order === "old" ? list.firstElementChild : list.lastElementChild).remove();
 	}
 	const summary = document.querySelector(".searched"), count = list.children.length;
-	const text = `${count.toLocaleString("en")} ${count === 1 ? "message is" : "messages are"} listed.`;
+	const behind = page.getElementById("messages").dataset.live ? "" : " Messages arrive faster than the list follows: newer ones exist.";
+	const text = `${count.toLocaleString("en")} ${count === 1 ? "message is" : "messages are"} listed.${behind}`;
 	if (summary.textContent !== text) summary.textContent = text;
 	const warning = page.getElementById("warning");
 	if (warning.textContent) document.getElementById("warning").replaceWith(warning);

@@ -1,0 +1,46 @@
+package records
+
+import (
+	"context"
+
+	"kserver/client/records/payload"
+	"kserver/protocol/recordbatch"
+)
+
+// decodeLarge reads the truncated records of a list again if they may need a schema, which cannot decode a part of a value. When a read
+// fails or ctx is done, the rest is left to be shown as bytes.
+func (t topic) decodeLarge(ctx context.Context, list []Record, schemas payload.Schemas) {
+	t.pieceBytes = minPiece
+	for i := range list {
+		r := &list[i]
+		if !needsWhole(r.Key, r.KeySize, r.keyHeader) && !needsWhole(r.Value, r.ValueSize, r.valueHeader) {
+			continue
+		}
+		_, err := t.read(ctx, r.Partition, r.Offset, func(_ recordbatch.Batch, whole *recordbatch.Record, offset int64) bool {
+			if offset == r.Offset {
+				r.decodeWhole(whole, t.detail.Topic, schemas)
+			}
+			return offset <= r.Offset
+		})
+		if err != nil || ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// needsWhole reports whether a key or value is truncated, and may need a schema. Each such format has a header, or begins with
+// binary bytes.
+func needsWhole(start []byte, size int, header []byte) bool {
+	return size > len(start) && (header != nil || !payload.IsText(start[:4]))
+}
+
+// decodeWhole decodes the original of a truncated record, and keeps the start of each text.
+func (r *Record) decodeWhole(whole *recordbatch.Record, topic string, schemas payload.Schemas) {
+	key, value := payload.Record(topic, payload.Input{Bytes: whole.Key, SchemaHeader: r.keyHeader},
+		payload.Input{Bytes: whole.Value, SchemaHeader: r.valueHeader}, schemas)
+	for _, s := range []payload.Shown{key, value} {
+		s.Truncate(listedRecord.bytes)
+		s.Protobuf = nil // it points into the batch
+		r.decoded = append(r.decoded, s)
+	}
+}
