@@ -1,7 +1,7 @@
 package main
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"time"
 
@@ -15,19 +15,19 @@ import (
 
 // capacityOptions holds the options of the search, and the workload whose rate it varies.
 type capacityOptions struct {
-	workload
+	loadOptions
 	p99       time.Duration
 	step      time.Duration
 	maxRate   rateFlag
 	precision float64
-	held      func(completed int64, due latency.Summary) bool // judges the pace of a local step
+	held      func(completed int64, due latency.Summary) bool // judges the pace of a step
 }
 
 // searchFlags are the flags that only the search has.
 var searchFlags = []string{"p99", "step", "max-rate", "precision"}
 
 func (o *capacityOptions) register(f *pflag.FlagSet) {
-	o.workload.register(f, produceLinger, produceBatch)
+	o.loadOptions.register(f, produceLinger, produceBatch)
 	f.DurationVar(&o.p99, "p99", 100*time.Millisecond, "bound of the p99 latency, to the acknowledgement and to the consumers")
 	f.DurationVar(&o.step, "step", 4*time.Second, "measured duration of the short steps that find the range")
 	f.Var(&o.maxRate, "max-rate", "highest rate to try, such as 50000 or 100MB/s; 0 is no limit")
@@ -58,7 +58,7 @@ With --hosts, the load comes from other machines.`,
   kbench capacity -b kafka-1:9093 --command-config client.properties --events --codec zstd --keys 10000 --report capacity.html`,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 && workerOf(cmd.Context()) == nil { // a worker has got the file as flags
+			if len(args) == 1 {
 				if err := o.useScenario(args[0]); err != nil {
 					return err
 				}
@@ -87,49 +87,37 @@ func (o *capacityOptions) search(cmd *cobra.Command) error {
 	c.refuse(f, "the search runs several steps at rates of its own", notInSearch...)
 	c.rule(o.p99 > 0 && o.step > 0, "--p99 and --step must be positive")
 	c.rule(o.precision >= 1 && o.precision <= 100, "--precision must be 1 to 100")
-	c.rule(o.maxRate.perSecond >= 0, "--max-rate must not be negative")
+	c.rule(o.maxRate.PerSecond >= 0, "--max-rate must not be negative")
 	c.rule(o.produce.acks != "0", "--acks 0 has no latency to bound")
 	if !f.Changed("drain") { // a record that takes longer has missed the bound anyway
-		o.produce.drain = time.Second + 2*o.p99
+		o.produce.Drain = time.Second + 2*o.p99
 	}
 	given := givenFlags(f)
 	o.lowerLinger()
 	o.common.temporaryByDefault()
-	po, err := o.validate(&c)
-	if err != nil {
-		return err
-	}
-	var runner stepRunner
-	if len(o.common.remote.hosts) > 0 {
-		runner, err = o.stepsOnHosts(cmd)
-	} else {
-		runner, err = o.stepsHere(cmd, po)
-	}
+	o.validate(&c)
+	runner, err := o.common.open(cmd.Context(), c)
 	if err != nil {
 		return err
 	}
 	defer runner.close()
-	if w := workerOf(cmd.Context()); w != nil {
-		return w.serveSteps(cmd.Context(), runner)
-	}
 	result, err := o.find(cmd, runner, given)
-	if result == nil {
-		return err
-	}
-	return errors.Join(err, o.common.write(cmd.OutOrStdout(), result))
+	return o.common.conclude(cmd, outcome{Result: result, err: err})
 }
 
 // find runs the search. The result is nil if that has failed before it had one.
-func (o *capacityOptions) find(cmd *cobra.Command, runner stepRunner, given map[string]string) (*report.Result, error) {
-	l := runner.describe()
+func (o *capacityOptions) find(cmd *cobra.Command, runner runner, given map[string]string) (*report.Result, error) {
+	w, blank, hosts := &o.common.Workload, runner.ready(), max(1, len(o.common.remote.hosts))
 	runs := &steps{capacityOptions: o, cmd: cmd, runner: runner, results: make(map[*report.Step]*report.Result)}
 	search := capacity.Search{
-		Start: l.Start, Max: o.maxRate.records(int(l.RecordSize)), Precision: o.precision / 100, Try: runs.try,
-		Bound: o.p99, OwnWait: o.ownWait(), Cores: l.Cores, Local: l.Result.Endpoint.Local(), Producers: l.Producers,
-		FixedProducers: cmd.Flags().Changed("producers"), MaxProducers: l.MaxProducers, Buffered: l.Buffered,
+		Start: cmp.Or(w.Scale*w.Traffic.Totals().Rate, w.Produce.Rate, min(1000, max(1, 1e6/max(w.recordSize(), 1)))),
+		Max:   o.maxRate.Records(w.recordSize()), Precision: o.precision / 100, Try: runs.try,
+		Bound: o.p99, OwnWait: o.ownWait(), Cores: blank.Cores, Local: blank.Result.Endpoint.Local(), Producers: o.producers(),
+		FixedProducers: cmd.Flags().Changed("producers"),
+		MaxProducers:   max(o.producers(), hosts*(min(maxWorkers, maxConnections/w.Produce.Connections)/w.Topics)),
 	}
-	if search.Start == 0 {
-		search.Start = min(1000, max(1, 1e6/max(l.RecordSize, 1)))
+	if !w.raw() && w.Traffic == nil { // a replay waits only when its connections are full
+		search.Buffered = w.Produce.Buffered * w.Topics
 	}
 	found, best, err := search.Run()
 	if err != nil {
@@ -141,17 +129,17 @@ func (o *capacityOptions) find(cmd *cobra.Command, runner stepRunner, given map[
 	case best == nil:
 		err = fmt.Errorf("no rate was sustained with a p99 within %v", o.p99)
 		first := runs.results[found.Steps[0]]
-		result = l.Result
+		result = blank.Result
 		result.Producer, result.Workload = first.Producer, first.Workload
 		result.WithholdFigures(err)
 		result.Overloaded = true
-	case o.replay.traffic != nil:
-		recorded := o.replay.traffic.Totals().Rate
+	case o.common.Traffic != nil:
+		recorded := o.common.Traffic.Totals().Rate
 		if share := result.DuePercent() / 100; share < heldShare {
 			found.Asked, found.RecordsPerSecond, found.BytesPerSecond = best.Rate, share*best.Rate, share*best.BytesPerSecond
 		}
 		found.Times = found.RecordsPerSecond / recorded
-		found.Confirm = o.trafficConfirmation(given, best.Rate/recorded, float64(best.Producers)/float64(l.Producers))
+		found.Confirm = o.trafficConfirmation(given, best.Rate/recorded, float64(best.Producers)/float64(o.producers()))
 	default:
 		found.Confirm = o.confirmation(given, best, result.Endpoint.Partitions)
 	}
@@ -161,19 +149,19 @@ func (o *capacityOptions) find(cmd *cobra.Command, runner stepRunner, given map[
 
 // lowerLinger keeps the default linger from using up the bound of the latency.
 func (o *capacityOptions) lowerLinger() {
-	if o.common.raw() || len(o.replay.lines) > 0 || o.common.flags.Changed("linger") || o.produce.linger < o.p99/2 {
+	if o.common.raw() || len(o.lines) > 0 || o.common.flags.Changed("linger") || o.produce.Linger < o.p99/2 {
 		return
 	}
-	usual := o.produce.linger
-	o.produce.linger = (o.p99 / 5).Truncate(time.Microsecond)
+	usual := o.produce.Linger
+	o.produce.Linger = (o.p99 / 5).Truncate(time.Microsecond)
 	o.common.warnings = append(o.common.warnings,
-		fmt.Sprintf("linger lowered: to %v, because the default of %v would take too much of --p99 %v", o.produce.linger, usual, o.p99))
+		fmt.Sprintf("linger lowered: to %v, because the default of %v would take too much of --p99 %v", o.produce.Linger, usual, o.p99))
 }
 
 // ownWait returns how long the settings of the clients may hold a record back.
 func (o *capacityOptions) ownWait() (wait time.Duration) {
-	if !o.common.raw() && o.replay.traffic == nil {
-		wait = o.produce.linger
+	if !o.common.raw() && o.common.Traffic == nil {
+		wait = o.produce.Linger
 	}
 	if o.consume.consumers > 0 && o.consume.minBytes > 1 {
 		wait += o.consume.maxWait

@@ -72,8 +72,8 @@ func TestTheDefaultLingerFitsTheBound(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.lowerLinger()
-		if named := len(o.common.warnings) > 0; o.produce.linger != want || named != (flags == "--p99 5ms") {
-			t.Errorf("%s: linger %v, warnings %q", flags, o.produce.linger, o.common.warnings)
+		if named := len(o.common.warnings) > 0; o.produce.Linger != want || named != (flags == "--p99 5ms") {
+			t.Errorf("%s: linger %v, warnings %q", flags, o.produce.Linger, o.common.warnings)
 		}
 	}
 }

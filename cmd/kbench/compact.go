@@ -65,14 +65,14 @@ broker with a small log.cleaner.backoff.ms.`,
 
 func runCompact(cmd *cobra.Command, common *commonOptions, o *compactOptions) error {
 	var c check
-	common.temporary = true
+	common.Temporary = true
 	common.validate(&c)
 	c.refuse(cmd.Flags(), "this command runs on one host", "hosts")
 	c.rule(o.keys >= 1 && o.keys <= o.records/2, "--keys must be at least 1, and at most half of --records")
 	c.rule(o.recordSize >= 1 && o.recordSize <= compactBatchBytes/2, "--record-size must be 1 to %d", compactBatchBytes/2)
 	c.rule(o.records <= compactSegmentBytes/(int(o.recordSize)+compactRecordOverhead), "--records of this size must fit into 1 GiB")
-	c.rule(common.partitions == 1, "--partitions must be 1")
-	c.rule(!common.verify && common.manifest == "", "--verify and --manifest do not apply: compact always counts the remaining records")
+	c.rule(common.Partitions == 1, "--partitions must be 1")
+	c.rule(!common.Verify && common.Manifest == "", "--verify and --manifest do not apply: compact always counts the remaining records")
 	c.refuse(common.flags, "only produce, consume and e2e can be merged", "start-at")
 	if err := c.err(); err != nil {
 		return err
@@ -80,33 +80,33 @@ func runCompact(cmd *cobra.Command, common *commonOptions, o *compactOptions) er
 	config := map[string]string{
 		"cleanup.policy": "delete", "segment.bytes": strconv.Itoa(compactSegmentBytes), "segment.ms": fmt.Sprint(compactSegmentAge.Milliseconds()),
 	}
-	maps.Copy(config, common.topicConfig)
-	common.topicConfig = config
-	s, err := begin(cmd, common)
+	maps.Copy(config, common.TopicConfig)
+	common.TopicConfig = config
+	s, err := begin(cmd.Context(), common)
 	if err != nil {
 		return err
 	}
 	defer s.target.close()
 	r, err := o.fill(cmd.Context(), common)
 	if err != nil {
-		return fmt.Errorf("fill topic %s: %w", common.topic, err)
+		return fmt.Errorf("fill topic %s: %w", common.Topic, err)
 	}
 	select {
 	case <-cmd.Context().Done():
 		return errInterrupted
-	case <-time.After(common.warmUp):
+	case <-time.After(common.WarmUp):
 	}
 	if err := s.compact(r); err != nil {
 		return err
 	}
 	s.result.Compaction = r
-	return s.finish(s.checkCompacted(r))
+	return common.conclude(cmd, s.finish(s.checkCompacted(r)))
 }
 
 // fill produces the records and rolls their segment. The result has no times yet.
 func (o *compactOptions) fill(ctx context.Context, common *commonOptions) (*report.Compaction, error) {
-	client, err := kgo.NewClient(append(common.via.Options(), kgo.SeedBrokers(common.Bootstrap...), kgo.ClientID(common.clientID),
-		kgo.DefaultProduceTopic(common.topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(compactBatchBytes),
+	client, err := kgo.NewClient(append(common.via.Options(), kgo.SeedBrokers(common.Bootstrap...), kgo.ClientID(common.ClientID),
+		kgo.DefaultProduceTopic(common.Topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(compactBatchBytes),
 		kgo.DisableClientMetrics())...)
 	if err != nil {
 		return nil, err
@@ -142,11 +142,11 @@ func (o *compactOptions) fill(ctx context.Context, common *commonOptions) (*repo
 // compact turns compaction on, waits until the partition has shrunk, and stores the time in r.
 func (s *session) compact(r *report.Compaction) error {
 	t := s.target
-	before, err := t.partitionBytes(s.cmd.Context())
+	before, err := t.partitionBytes(s.ctx)
 	if err != nil {
 		return err
 	}
-	w := load.NewWindow(0, s.o.duration)
+	w := load.NewWindow(0, s.o.Duration)
 	err = s.measure(w, func(time.Duration) string { return clock(w) + "  compacting" }, func(ctx context.Context) error {
 		if err := t.alterConfig(ctx, "cleanup.policy", "compact"); err != nil {
 			return err
@@ -157,7 +157,7 @@ func (s *session) compact(r *report.Compaction) error {
 				return err
 			}
 		}
-		return fmt.Errorf("the log was not compacted within --duration %v", s.o.duration)
+		return fmt.Errorf("the log was not compacted within --duration %v", s.o.Duration)
 	})
 	if s.result.Interrupted {
 		return errInterrupted
@@ -169,11 +169,9 @@ func (s *session) compact(r *report.Compaction) error {
 
 // checkCompacted reads the compacted segment, and returns an error unless it has as many records as there are keys.
 func (s *session) checkCompacted(r *report.Compaction) error {
-	var c check
-	o := defaultConsumer().build(&c, s.o)
-	o.Leaders, o.From, o.To = s.target.leaders[0], map[int32]int64{0: 0}, map[int32]int64{0: r.Records}
+	o := s.consumersOf(0, defaultConsumer().build(new(check)), map[int32]int64{0: 0}, map[int32]int64{0: r.Records})
 	m := load.NewMeter(load.NewWindow(0, verifyTimeout), o.Consumers)
-	if err := errors.Join(c.err(), load.ConsumeReal(s.cmd.Context(), o, m)); err != nil {
+	if err := load.ConsumeReal(s.ctx, o, m); err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}
 	if left := m.Counts().Records; left != r.Keys {

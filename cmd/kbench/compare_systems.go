@@ -29,8 +29,7 @@ func (o *systemOptions) register(f *pflag.FlagSet) {
 	f.StringArrayVar(&o.configs, "command-config", nil,
 		"client properties `file` of all systems; or NAME=FILE for one; or one file for each system, in their order")
 
-	all := pflag.NewFlagSet("", pflag.ContinueOnError)
-	new(connflags.Flags).Register(all, nil, nil)
+	all := connectionFlags()
 	all.Int("replication-factor", -1, "replication factor of the topics, -1 for each cluster's default")
 	all.StringArray("topic-config", nil, "configuration of the topics, `key=value`; flush.messages=1 makes every system sync")
 	all.Float64("scale", 1, scaleUsage)
@@ -42,6 +41,12 @@ func (o *systemOptions) register(f *pflag.FlagSet) {
 		}
 	})
 	f.AddFlagSet(o.shared)
+}
+
+func connectionFlags() *pflag.FlagSet {
+	f := pflag.NewFlagSet("", pflag.ContinueOnError)
+	new(connflags.Flags).Register(f, nil, nil)
+	return f
 }
 
 // isAddress reports whether an argument of kbench compare names a system.
@@ -121,14 +126,9 @@ func (o *systemOptions) args(file string) (args []string) {
 
 // connectTo connects to a system as its runs do.
 func connectTo(ctx context.Context, s *comparison.System) (*connection, error) {
-	o, f := new(commonOptions), pflag.NewFlagSet("", pflag.ContinueOnError)
-	f.ParseErrorsAllowlist.UnknownFlags = true // those of the load
-	o.register(f)
-	var c check
-	err := f.Parse(append([]string{"--bootstrap-server", s.Address}, s.Args...))
-	c.rule(err == nil, "%v", err)
-	if o.validateConnection(&c); len(c) > 0 {
-		return nil, c.err()
+	o, err := parseConnection(append([]string{"--bootstrap-server", s.Address}, s.Args...))
+	if err != nil {
+		return nil, err
 	}
 	return connect(ctx, o)
 }

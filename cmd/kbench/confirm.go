@@ -25,18 +25,18 @@ func (o *capacityOptions) confirmation(given map[string]string, best *report.Ste
 	// These have other defaults in the single run, or the search has chosen them.
 	given["rate"] = strconv.FormatFloat(math.Floor(best.Rate*100)/100, 'f', -1, 64)
 	given["producers"], given["consumers"] = strconv.Itoa(best.Producers), strconv.Itoa(min(o.consume.consumers, partitions))
-	given["duration"] = o.common.duration.String()
-	if o.common.partitions > 0 {
+	given["duration"] = o.common.Duration.String()
+	if o.common.Partitions > 0 {
 		given["partitions"] = strconv.Itoa(partitions)
 	}
-	if o.common.temporary {
+	if o.common.Temporary {
 		given["temporary-topic"] = "true"
 	}
-	if o.produce.records == 0 {
-		given["batch-size"] = o.produce.batchSize.String()
+	if o.produce.BatchRecords == 0 {
+		given["batch-size"] = exactSize(uint64(o.produce.BatchBytes))
 	}
 	if !o.common.raw() {
-		given["linger"] = o.produce.linger.String()
+		given["linger"] = o.produce.Linger.String()
 	}
 	return commandLine(single, given)
 }
@@ -44,17 +44,17 @@ func (o *capacityOptions) confirmation(given map[string]string, best *report.Ste
 // trafficConfirmation is confirmation for recorded traffic. times and producers are the factors of its rates and its producers.
 // It returns "" if the traffic has not come from a file.
 func (o *capacityOptions) trafficConfirmation(given map[string]string, times, producers float64) string {
-	if o.replay.file == "" {
+	if o.file == "" {
 		return ""
 	}
 	for _, name := range append([]string{scenario.TrafficFlag}, searchFlags...) {
 		delete(given, name)
 	}
-	given["scale"], given["duration"] = strconv.FormatFloat(times, 'g', 3, 64), o.common.duration.String()
+	given["scale"], given["duration"] = strconv.FormatFloat(times, 'g', 3, 64), o.common.Duration.String()
 	if producers != 1 {
 		given["scale-producers"] = strconv.FormatFloat(producers, 'g', -1, 64)
 	}
-	return commandLine(newRunCommand(), given, command.Quote(o.replay.file))
+	return commandLine(newRunCommand(), given, command.Quote(o.file))
 }
 
 // commandLine returns a command with those of the given flags that it has.

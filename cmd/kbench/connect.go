@@ -32,20 +32,14 @@ type connection struct {
 // connect returns once a broker has responded. The caller closes the client.
 func connect(ctx context.Context, o *commonOptions) (*connection, error) {
 	// With a longer minimum age, the client takes seconds to notice a topic that it has just created.
-	cl, err := kgo.NewClient(append(o.config.Options(), kgo.ClientID(o.clientID), kgo.MetadataMinAge(leaderPoll))...)
+	cl, err := kgo.NewClient(append(o.config.Options(), kgo.ClientID(o.ClientID), kgo.MetadataMinAge(leaderPoll))...)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errUsage, err)
 	}
 	limited, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	if err = client.Ping(limited, cl); err == nil {
-		c := &connection{cl, kadm.NewClient(cl), o.Timeout}
-		if w := workerOf(ctx); w != nil {
-			err = w.checkCluster(limited, c)
-		}
-		if err == nil {
-			return c, nil
-		}
+		return &connection{cl, kadm.NewClient(cl), o.Timeout}, nil
 	}
 	client.Close(cl)
 	_, closedEarly := errors.AsType[*kgo.ErrFirstReadEOF](err)
@@ -182,17 +176,13 @@ func (c *connection) tryDeleteGroups(ctx context.Context, names []string) map[st
 func (c *connection) deleteTopics(names ...string) {
 	const topicsAtOnce = 200
 	for chunk := range slices.Chunk(names, topicsAtOnce) {
-		c.deleteAtOnce(chunk)
-	}
-}
-
-func (c *connection) deleteAtOnce(names []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
-	defer cancel()
-	deleted, err := c.admin.DeleteTopics(ctx, names...)
-	for _, name := range names {
-		if err := errors.Join(err, deleted[name].Err); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			fmt.Fprintf(os.Stderr, "%stopic %s: %v\n", report.LeftBehind, name, err)
+		ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
+		deleted, err := c.admin.DeleteTopics(ctx, chunk...)
+		cancel()
+		for _, name := range chunk {
+			if err := errors.Join(err, deleted[name].Err); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+				fmt.Fprintf(os.Stderr, "%stopic %s: %v\n", report.LeftBehind, name, err)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,29 +34,30 @@ With --verify, every record is read once and verified. Missing records at the en
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var c check
 			common.validate(&c)
-			o := consume.build(&c, common)
+			common.Consume = consume.build(&c)
+			o := &common.Consume
 			o.AtEnd, o.FanOut, o.Pipeline = load.AtEnd(atEnd), fanOut, pipeline
 			c.rule(o.AtEnd == load.AtEndStop || o.AtEnd == load.AtEndWait || o.AtEnd == load.AtEndRewind, "--at-end must be stop, wait or rewind")
 			c.rule(pipeline >= 1 && pipeline <= maxPipeline, "--pipeline must be 1 to %d", maxPipeline)
-			c.rule(!common.verify || !cmd.Flags().Changed("at-end") || o.AtEnd == load.AtEndStop, "--verify needs --at-end stop")
-			c.rule(!common.verify || !fanOut, "--verify cannot be combined with --fan-out")
-			c.rule(common.verify || common.manifest == "", "--manifest needs --verify")
-			if err := c.err(); err != nil {
-				return err
-			}
+			c.rule(!common.Verify || !cmd.Flags().Changed("at-end") || o.AtEnd == load.AtEndStop, "--verify needs --at-end stop")
+			c.rule(!common.Verify || !fanOut, "--verify cannot be combined with --fan-out")
+			c.rule(common.Verify || common.Manifest == "", "--manifest needs --verify")
 			if !common.raw() {
 				common.ignore("the real driver has one fetch in flight to each broker", "pipeline")
 			}
-			if common.verify {
+			if common.Verify {
 				o.AtEnd = load.AtEndStop
 			}
 			if o.AtEnd != load.AtEndWait && !cmd.Flags().Changed("partitions") {
-				common.partitions = 0 // a new topic would have nothing to read
+				common.Partitions = 0 // a new topic would have nothing to read
 			}
-			if len(common.remote.hosts) > 0 {
-				return runOnHosts(cmd, common, nil)
+			if o.AtEnd == load.AtEndStop && (!cmd.Flags().Changed("duration") || common.Verify) {
+				common.Duration = unlimited
 			}
-			return runConsume(cmd, common, o)
+			if o.AtEnd == load.AtEndStop && !cmd.Flags().Changed("warm-up") {
+				common.WarmUp = 0
+			}
+			return common.once(cmd, c)
 		},
 	}
 	common.register(cmd.Flags())
@@ -66,53 +68,34 @@ With --verify, every record is read once and verified. Missing records at the en
 	return cmd
 }
 
-func runConsume(cmd *cobra.Command, common *commonOptions, o *load.ConsumeOptions) error {
-	var manifest *integrity.Manifest
-	if common.manifest != "" {
-		var err error
-		if manifest, err = readManifest(common); err != nil {
-			return err
-		}
-	}
-	s, err := begin(cmd, common)
+// consume runs a workload without producers.
+func (s *session) consume() error {
+	manifest, err := s.o.readManifest()
 	if err != nil {
 		return err
 	}
-	defer s.target.close()
-	starts, err := s.target.starts(cmd.Context())
+	starts, err := s.target.offsets(s.ctx, s.target.admin.ListStartOffsets)
 	if err != nil {
 		return err
 	}
-	ends, err := s.target.ends(cmd.Context())
+	ends, err := s.target.ends(s.ctx)
 	if err != nil {
 		return err
 	}
-	o.Leaders, o.From, o.To, o.Incidents = s.target.leaders[0], starts[0], ends[0], s.incidents
+	o := s.consumersOf(0, s.o.Consume, starts[0], ends[0])
 	s.result.Workload = fmt.Sprintf("%s; at its end they %s", describeConsumers(o, 0), o.AtEnd)
 	var arrivals *load.Arrivals
-	if common.verify {
+	if s.o.Verify {
 		if o.Consumers > len(o.Leaders) {
 			return fmt.Errorf("%w: --verify with %d consumers needs as many partitions, but the topic has only %d",
 				errUsage, o.Consumers, len(o.Leaders))
 		}
-		var run uint64
-		if manifest != nil {
-			run = manifest.Run
-		}
+		run := cmp.Or(manifest, new(integrity.Manifest)).Run
 		arrivals = load.NewArrivals(run, nil, integrity.NewChecker(run))
 		o.Visit = arrivals.Visit
 	}
-	warmUp, duration := common.warmUp, common.duration
-	if o.AtEnd == load.AtEndStop {
-		if !cmd.Flags().Changed("duration") || common.verify {
-			duration = unlimited
-		}
-		if !cmd.Flags().Changed("warm-up") {
-			warmUp = 0
-		}
-	}
-	consumers := plainConsumers(common, o)
-	w, err := s.newWindow(warmUp, duration)
+	consumers := s.plainConsumers(o)
+	w, err := s.newWindow(s.o.WarmUp)
 	if err != nil {
 		return err
 	}
@@ -130,20 +113,25 @@ func runConsume(cmd *cobra.Command, common *commonOptions, o *load.ConsumeOption
 			err = errors.Join(err, errors.New("--verify found no record with a stamp"))
 		}
 	}
-	return s.finish(err)
+	return err
 }
 
-func readManifest(common *commonOptions) (m *integrity.Manifest, err error) {
-	f, err := os.Open(common.manifest)
+// readManifest returns nil without a Manifest.
+func (w *Workload) readManifest() (*integrity.Manifest, error) {
+	if w.Manifest == "" {
+		return nil, nil
+	}
+	f, err := os.Open(w.Manifest)
 	if err != nil {
 		return nil, fmt.Errorf("--manifest: %w", err)
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if m, err = integrity.ReadManifest(f); err != nil {
-		return nil, fmt.Errorf("--manifest %s: %w", common.manifest, err)
+	defer f.Close()
+	m, err := integrity.ReadManifest(f)
+	if err != nil {
+		return nil, fmt.Errorf("--manifest %s: %w", w.Manifest, err)
 	}
-	if m.Topic != common.topic {
-		return nil, fmt.Errorf("%w: --manifest is for topic %s, not %s", errUsage, m.Topic, common.topic)
+	if m.Topic != w.Topic {
+		return nil, fmt.Errorf("%w: --manifest is for topic %s, not %s", errUsage, m.Topic, w.Topic)
 	}
 	return m, nil
 }

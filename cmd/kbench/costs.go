@@ -40,6 +40,13 @@ type costs struct {
 	err                  error
 }
 
+func (o *commonOptions) checkBrokerPID() error {
+	if _, err := process.Read(o.brokerPID); o.brokerPID > 0 && err != nil {
+		return fmt.Errorf("--broker-pid: %w", err)
+	}
+	return nil
+}
+
 func startCosts(pid int, local bool, w load.Window) *costs {
 	c := &costs{pid: pid, local: local || pid > 0, w: w, quit: make(chan struct{}), done: make(chan struct{})}
 	go func() {

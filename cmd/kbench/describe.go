@@ -11,16 +11,17 @@ import (
 )
 
 // describe says what the producers send, so that a result shows how its flags were understood.
-func (o *produceOptions) describe(po *load.ProduceOptions) string {
+func (w *Workload) describe() string {
+	po, v := &w.Produce, w.Values
 	size := humanize.Comma(int64(po.RecordSize))
 	values := "values of " + size + " bytes"
 	switch {
-	case o.events:
+	case v.Events:
 		values = "JSON events of about " + size + " bytes"
-	case o.payloadFile != "":
+	case v.File != "":
 		values = "lines of about " + size + " bytes"
-	case o.random < 1:
-		values += fmt.Sprintf(" (%.0f %% random)", 100*o.random)
+	case v.Random < 1:
+		values += fmt.Sprintf(" (%.0f %% random)", 100*v.Random)
 	}
 	rate := "as fast as possible"
 	if po.Rate > 0 {
@@ -65,18 +66,18 @@ func (o *commonOptions) ignore(why string, names ...string) {
 }
 
 // warnOfIgnoredFlags names the flags that the driver, or another flag, makes pointless.
-func (o *produceOptions) warnOfIgnoredFlags(common *commonOptions, po *load.ProduceOptions) {
-	if !common.raw() {
-		if po.Idempotent {
-			common.ignore("an idempotent producer of the real driver sets its own limit", "pipeline")
+func (o *commonOptions) warnOfIgnoredFlags() {
+	if !o.raw() {
+		if o.Produce.Idempotent {
+			o.ignore("an idempotent producer of the real driver sets its own limit", "pipeline")
 		}
 		return
 	}
-	common.ignore("the raw driver sends whole batches at once; use --driver real", "linger", "buffered", "round-robin")
-	if po.BatchRecords > 0 {
-		common.ignore("--batch-records overrides it", "batch-size")
+	o.ignore("the raw driver sends whole batches at once; use --driver real", "linger", "buffered", "round-robin")
+	if o.Produce.BatchRecords > 0 {
+		o.ignore("--batch-records overrides it", "batch-size")
 	}
-	if po.InFlight > 0 {
-		common.ignore("with the raw driver, --in-flight overrides it", "pipeline")
+	if o.Produce.InFlight > 0 {
+		o.ignore("with the raw driver, --in-flight overrides it", "pipeline")
 	}
 }

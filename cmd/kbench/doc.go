@@ -27,9 +27,9 @@
 // recorder), remote (processes on other hosts) and comparison. Kbench shares the connection flags with
 // kserver's commands. Of the broker it uses only the decoder of record batches, for the recorder.
 //
-// A session (session.go) is one run on a target (target.go). judge.go alone decides whether its
-// figures can be trusted. With --hosts, a crew (hosts.go) divides a run among workers (worker.go),
-// which each run a session.
+// Flags and files become a Workload (workload.go), which a runner (runner.go) takes. A session (session.go) runs it in this process, on
+// a target (target.go). With --hosts, a crew (hosts.go) divides it among workers (worker.go), which each have a session. judge.go alone
+// decides whether the figures of a run can be trusted.
 //
 // Exit codes: 0 success; 1 the run or some records failed; 2 invalid usage; 3 the integrity check
 // found a fault; 130 interrupted, after printing the partial result.

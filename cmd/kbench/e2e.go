@@ -3,7 +3,7 @@ package main
 import "github.com/spf13/cobra"
 
 func newE2ECommand() *cobra.Command {
-	o := new(workload)
+	o := new(loadOptions)
 	cmd := &cobra.Command{
 		Use:   "e2e",
 		Short: "Produce and consume concurrently, and measure end-to-end latency",
@@ -21,11 +21,12 @@ With --backlog, the consumers pause after the warm-up until they lag by that muc
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !o.common.raw() && !cmd.Flags().Changed("batch-size") {
-				o.produce.batchSize = produceBatch
+				o.produce.BatchBytes = produceBatch
 			}
 			var c check
 			c.rule(o.consume.consumers != 0, "--consumers must be 1 to %d", maxConsumers)
-			return o.once(cmd, &c)
+			o.validate(&c)
+			return o.common.once(cmd, c)
 		},
 	}
 	o.register(cmd.Flags(), 0, 0)

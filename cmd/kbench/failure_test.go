@@ -257,10 +257,11 @@ func TestJudge(t *testing.T) {
 		"silent":                    {func(m *load.Meter) { m.Done(0, second, second, 2*second, 1, 1); m.Unsent(9) }, errStalled, ""},
 	} {
 		w := load.Window{From: second, End: 10 * second}
-		s := &session{result: new(report.Result), window: w, end: w.End, stopped: w.End, incidents: new(load.Incidents), produced: load.NewMeter(w, 1)}
+		s := &session{o: new(commonOptions), result: new(report.Result), window: w, end: w.End, stopped: w.End, incidents: new(load.Incidents)}
+		s.produced = load.NewMeter(w, 1)
 		tt.load(s.produced)
 		s.result.Produce = s.flow(s.produced, 100)
-		err, p := s.complete(nil), s.result.Produce
+		err, p := s.finish(nil).err, s.result.Produce
 		err = cmp.Or(err, failIfNothingDue(s.result))
 		noRate := errors.Is(err, errStalled) || errors.Is(err, errNothingDue)
 		kind, _, _ := strings.Cut(strings.Join(s.result.Warnings, ""), ":")

@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
 
+	"kserver/cmd/kbench/traffic"
 	"kserver/internal/size"
 )
 
@@ -51,47 +52,16 @@ func exactSize(n uint64) string {
 	return text
 }
 
-// maxRate bounds a rate in records per second, so that the schedule's arithmetic is exact.
-const maxRate = 1e10
-
-// rateFlag is a rate in records per second (5000, 5000/s), or in bytes per second (10MB/s).
-type rateFlag struct {
-	perSecond float64
-	bytes     bool
-}
+// rateFlag makes a rate a flag.
+type rateFlag struct{ traffic.Rate }
 
 func (r *rateFlag) Type() string { return "rate" }
 
 func (r *rateFlag) String() string {
-	if r.bytes {
-		return strconv.FormatFloat(r.perSecond, 'f', -1, 64) + "B/s"
+	if r.Bytes {
+		return strconv.FormatFloat(r.PerSecond, 'f', -1, 64) + "B/s"
 	}
-	return strconv.FormatFloat(r.perSecond, 'g', -1, 64)
-}
-
-func (r *rateFlag) Set(s string) error {
-	s = strings.TrimSuffix(strings.TrimSpace(s), "/s")
-	switch n, err := size.Parse(s); {
-	case errors.Is(err, size.ErrComma):
-		return err
-	case err == nil && strings.HasSuffix(s, "B") && n > 0: // "Mb" would mean bits
-		*r = rateFlag{float64(n), true}
-		return nil
-	}
-	n, err := strconv.ParseFloat(s, 64)
-	if err != nil || !(n <= maxRate) {
-		return errors.New("give records per second, such as 5000, or bytes per second, such as 10MB/s")
-	}
-	*r = rateFlag{perSecond: n}
-	return nil
-}
-
-// records returns the rate in records per second, for values of that size.
-func (r *rateFlag) records(size int) float64 {
-	if r.bytes {
-		return min(r.perSecond/float64(max(size, 1)), maxRate)
-	}
-	return r.perSecond
+	return strconv.FormatFloat(r.PerSecond, 'g', -1, 64)
 }
 
 // timeFlag is a moment in RFC 3339 form, or in seconds since 1970.

@@ -51,7 +51,7 @@ func (f *fleet) close() {
 // prepareProducers sets up producers with these options for each topic, and describes them in the result.
 func (s *session) prepareProducers(template *load.ProduceOptions) (f fleet, _ error) {
 	s.result.Producer = &report.Producer{
-		Driver: s.o.driver, Acks: template.Acks, Idempotent: template.Idempotent, BatchBytes: template.BatchBytes, Codec: template.Codec.String(),
+		Driver: s.o.Driver, Acks: template.Acks, Idempotent: template.Idempotent, BatchBytes: template.BatchBytes, Codec: template.Codec.String(),
 	}
 	if !s.o.raw() {
 		s.result.Producer.Linger = template.Linger
@@ -60,14 +60,14 @@ func (s *session) prepareProducers(template *load.ProduceOptions) (f fleet, _ er
 	}
 	t := s.target
 	if template.Acks == 0 {
-		before, err := t.records(s.cmd.Context())
+		before, err := t.records(s.ctx)
 		if s.unacknowledged = &before; err != nil {
 			return f, err
 		}
 	}
-	err := f.prepare(s.cmd.Context(), len(t.topics), func(ctx context.Context, i int) (clients, error) {
+	err := f.prepare(s.ctx, len(t.topics), func(ctx context.Context, i int) (clients, error) {
 		o := *template
-		o.Topic, o.Leaders, o.TopicIndex, o.Topics, o.Incidents = t.topics[i], t.leaders[i], i, len(t.topics), s.incidents
+		o.Topic, o.Leaders, o.TopicIndex, o.Topics = t.topics[i], t.leaders[i], i, len(t.topics)
 		if !s.o.raw() {
 			return clients{o.Producers, func(ctx context.Context, m *load.Meter) error {
 				o.Transactions = template.Transactions // the meters are made after this setup
@@ -80,10 +80,17 @@ func (s *session) prepareProducers(template *load.ProduceOptions) (f fleet, _ er
 	return f, err
 }
 
+// consumersOf completes the options of consumers for the ith topic, between these offsets.
+func (s *session) consumersOf(i int, o load.ConsumeOptions, from, to map[int32]int64) *load.ConsumeOptions {
+	o.Via, o.Brokers, o.ClientID, o.Incidents = s.o.via, s.o.Bootstrap, s.o.ClientID, s.incidents
+	o.Topic, o.Leaders, o.From, o.To = s.target.topics[i], s.target.leaders[i], from, to
+	return &o
+}
+
 // plainConsumers returns consumers that are in no group.
-func plainConsumers(common *commonOptions, o *load.ConsumeOptions) clients {
+func (s *session) plainConsumers(o *load.ConsumeOptions) clients {
 	workers, consume := o.Consumers, load.ConsumeReal
-	if common.raw() {
+	if s.o.raw() {
 		workers, consume = load.RawConsumeLanes(o), load.ConsumeRaw
 	}
 	return clients{workers, func(ctx context.Context, m *load.Meter) error { return consume(ctx, o, m) }, nil}

@@ -147,7 +147,7 @@ func TestKilledWorker(t *testing.T) {
 			admin := adminOf(t, address)
 			eventually(t, "the second host has sent records", func() (sent bool) {
 				ends, _ := admin.ListEndOffsets(t.Context())
-				ends.Each(func(o kadm.ListedOffset) { sent = sent || (o.Offset > 0 && strings.Contains(o.Topic, "-h1-")) })
+				ends.Each(func(o kadm.ListedOffset) { sent = sent || (o.Offset > 0 && strings.Contains(o.Topic, "-h1")) })
 				return sent
 			})
 			if err := syscall.Kill(ssh.pids("two")[0], syscall.SIGKILL); err != nil {
@@ -220,5 +220,24 @@ func TestInterruptedOnHosts(t *testing.T) {
 	interrupt()
 	if err := <-done; exitCode(err) != exitInterrupted || !strings.Contains(err.Error(), "interrupted") {
 		t.Error(err)
+	}
+}
+
+func TestKbenchInTheHomeDirectory(t *testing.T) {
+	t.Parallel()
+	ssh := newFakeSSH(t)
+	if err := os.Symlink(executable(t), filepath.Join(ssh.dir, "my kbench")); err != nil {
+		t.Fatal(err)
+	}
+	flags := ssh.flags("one")
+	flags[1], flags[2] = strings.Replace(flags[1], "=", "=env HOME="+ssh.dir+" ", 1), "--remote-kbench=~/my kbench"
+	measured(t, append(flags, "produce", "-b", startForReplay(t), "-r", "100", "--warm-up", "0s", "-d", "500ms")...)
+}
+
+func TestErrorsOfWorkersKeepTheirKind(t *testing.T) {
+	t.Parallel()
+	args := append(newFakeSSH(t).flags("one"), "e2e", "-b", startForReplay(t), "-r", "100", "--consumers", "3")
+	if _, err := execute(t, args...); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "on one: ") {
+		t.Errorf("exit code %d, %v", exitCode(err), err)
 	}
 }

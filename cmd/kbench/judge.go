@@ -138,7 +138,7 @@ func (s *session) checkStored(ctx context.Context) (err error) {
 		stored -= *s.unacknowledged
 		return err != nil || float64(stored) >= heldShare*float64(sent)
 	})
-	if arrived && !s.o.temporary {
+	if arrived && !s.o.Temporary {
 		s.result.Warn("acks=0: the figures count what was sent; if other producers write to this topic, rejected records go unnoticed")
 	}
 	if arrived || ctx.Err() != nil {

@@ -136,8 +136,8 @@ func TestBytesFlag(t *testing.T) {
 func TestRateFlag(t *testing.T) {
 	for text, want := range map[string]float64{"5000": 5000, "0.5": 0.5, "1e3": 1000, "20/s": 20, "10MB/s": 1e5, "1 KiB/s": 10.24, "2kB": 20} {
 		var r rateFlag
-		if err := r.Set(text); err != nil || r.records(100) != want {
-			t.Errorf("%s: %v, %v", text, r.records(100), err)
+		if err := r.Set(text); err != nil || r.Records(100) != want {
+			t.Errorf("%s: %v, %v", text, r.Records(100), err)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -36,68 +37,57 @@ const (
 type commonOptions struct {
 	connflags.Flags
 	outputs
+	Workload
 	flags       *pflag.FlagSet
 	config      client.Config // from Flags
 	via         wire.Via      // the same, for the load
 	warnings    []string      // about the options, for the result
-	clientID    string
-	topic       string
-	topics      int
-	temporary   bool
-	partitions  int
-	replication int
-	topicConfig map[string]string
-	driver      string
-	warmUp      time.Duration
-	duration    time.Duration
 	startAt     timeFlag
 	together    meeting
+	awaitOthers func(context.Context, window) error // before a run, if it is a part of a larger one
+	wantCluster string                              // its id, if another process has found it
 	labels      map[string]string
 	brokerPID   int
-	finalSync   bool
-	cpus        []int
 	brokerCPUs  []int
 	limits      bool
 	limitsDir   string
 	limitsTime  time.Duration
-	verify      bool
-	manifest    string
 	remote      remoteOptions
-	sets        []topicSet // the topics of recorded traffic; see topicSets
 }
 
 // registerConnection registers only the flags that connect needs.
 func (o *commonOptions) registerConnection(f *pflag.FlagSet) {
 	o.flags = f
 	o.Register(f, os.Environ(), func() io.Writer { return os.Stderr })
-	f.StringVar(&o.clientID, "client-id", "kbench", "client id in every request")
+	f.StringVar(&o.ClientID, "client-id", "kbench", "client id in every request")
 }
 
 func (o *commonOptions) register(f *pflag.FlagSet) {
-	o.topics = 1
+	o.Topics, o.awaitOthers = 1, o.together.await
 	o.registerConnection(f)
 	o.outputs.register(f)
 	o.remote.register(f)
-	f.StringVarP(&o.topic, "topic", "t", "kbench", "topic; created when it does not exist")
-	f.BoolVar(&o.temporary, "temporary-topic", false, "use a new topic, named --topic plus a random suffix, and delete it after the run")
-	f.IntVarP(&o.partitions, "partitions", "p", 1, "partitions of a new topic; if given, an existing one must have as many; 0 creates no topic")
-	f.IntVar(&o.replication, "replication-factor", -1, "replication factor when the topic is created, -1 for the broker's default")
-	f.StringToStringVar(&o.topicConfig, "topic-config", nil, "topic configuration, key=value; an existing topic must have the same value")
-	f.StringVar(&o.driver, "driver", "real", "client: real (franz-go) or raw (pre-encoded requests)")
-	f.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "duration of unmeasured load at the start")
-	f.DurationVarP(&o.duration, "duration", "d", 10*time.Second, "duration of the measurement")
+	f.StringVarP(&o.Topic, "topic", "t", "kbench", "topic; created when it does not exist")
+	f.BoolVar(&o.Temporary, "temporary-topic", false, "use a new topic, named --topic plus a random suffix, and delete it after the run")
+	f.IntVarP(&o.Partitions, "partitions", "p", 1,
+		"partitions of a new topic; if given, an existing one must have as many; 0 creates no topic")
+	f.IntVar(&o.Replication, "replication-factor", -1, "replication factor when the topic is created, -1 for the broker's default")
+	f.StringToStringVar(&o.TopicConfig, "topic-config", nil, "topic configuration, key=value; an existing topic must have the same value")
+	f.StringVar(&o.Driver, "driver", "real", "client: real (franz-go) or raw (pre-encoded requests)")
+	f.DurationVar(&o.WarmUp, "warm-up", 2*time.Second, "duration of unmeasured load at the start")
+	f.DurationVarP(&o.Duration, "duration", "d", 10*time.Second, "duration of the measurement")
 	f.Var(&o.startAt, "start-at", "begin the load at this time, so that kbench report can merge the results of several processes")
 	f.Var(&o.together, "start-together", "begin the load when this many processes have left a file in the directory")
 	f.Lookup("start-together").Hidden = true // only a comparison gives it
 	f.StringToStringVar(&o.labels, "label", nil, "label of the result, key=value")
 	f.IntVar(&o.brokerPID, "broker-pid", 0, "process id of a local broker, to report its CPU time and memory")
-	f.IntSliceVar(&o.cpus, "cpus", nil, "CPU numbers to pin kbench to during the run")
-	f.BoolVar(&o.finalSync, "final-sync", false,
+	f.IntSliceVar(&o.CPUs, "cpus", nil, "CPU numbers to pin kbench to during the run")
+	f.BoolVar(&o.FinalSync, "final-sync", false,
 		"with a local broker: sync all file systems after the run, and count that in the machine's CPU time")
 	f.IntSliceVar(&o.brokerCPUs, "broker-cpus", nil, "CPU numbers to pin the broker (--broker-pid) to during the run")
 	f.BoolVar(&o.limits, "limits", false, "measure the machine's limits first, and report results as percentages of them")
-	f.BoolVar(&o.verify, "verify", false, "stamp every record and verify that none is lost, duplicated, reordered or corrupted")
-	f.StringVar(&o.manifest, "manifest", "", "file that lists the acknowledged records: written by produce, read by consume --verify")
+	f.BoolVar(&o.Verify, "verify", false, "stamp every record and verify that none is lost, duplicated, reordered or corrupted")
+	f.StringVar(&o.Manifest, "manifest", "", "file that lists the acknowledged records: written by produce, read by consume --verify")
 	registerLimits(f, &o.limitsDir, &o.limitsTime)
 }
 
@@ -106,57 +96,38 @@ func registerLimits(f *pflag.FlagSet, dir *string, each *time.Duration) {
 	f.DurationVar(each, "limits-time", 500*time.Millisecond, "duration of each measurement of a machine limit")
 }
 
-// produceOptions holds the producer options.
+// produceOptions holds the producer options. build completes them from the flags that need parsing.
 type produceOptions struct {
-	flags           *pflag.FlagSet
-	events          bool
-	payloadFile     string
-	recordSize      bytesFlag
-	batchSize       bytesFlag
-	records         int
-	acks            string
-	codec           string
-	idempotence     string
-	producers       int
-	connections     int
-	rate            rateFlag
-	keys            int
-	keyDistribution string
-	inFlight        int
-	pipeline        int
-	linger          time.Duration
-	buffered        int
-	drain           time.Duration
-	random          float64
-	roundRobin      bool
-	transaction     int // records per transaction; 0 disables transactions
+	load.ProduceOptions
+	acks, codec, idempotence string
+	rate                     rateFlag
 }
 
 func (o *produceOptions) register(f *pflag.FlagSet, common *commonOptions, linger time.Duration, batch int) {
-	o.flags, o.recordSize, o.batchSize = f, 1024, bytesFlag(batch)
-	f.IntVar(&common.topics, "topics", 1, "number of topics, named --topic and a number; each has its own producers and consumers")
-	f.BoolVar(&o.events, "events", false, "send generated JSON log events instead of random bytes")
-	f.StringVar(&o.payloadFile, "payload-file", "", "send the lines of this file instead of random bytes, one record per line")
-	f.VarP(&o.recordSize, "record-size", "s", "size of a record value")
-	f.Var(&o.batchSize, "batch-size", "size of a record batch before compression; 0 is one record")
-	f.IntVar(&o.records, "batch-records", 0, "raw driver: records per batch; overrides --batch-size unless 0")
+	common.Values.Size, o.BatchBytes = 1024, batch
+	f.IntVar(&common.Topics, "topics", 1, "number of topics, named --topic and a number; each has its own producers and consumers")
+	f.BoolVar(&common.Values.Events, "events", false, "send generated JSON log events instead of random bytes")
+	f.StringVar(&common.Values.File, "payload-file", "", "send the lines of this file instead of random bytes, one record per line")
+	f.VarP(&common.Values.Size, "record-size", "s", "size of a record value")
+	f.Var((*bytesFlag)(&o.BatchBytes), "batch-size", "size of a record batch before compression; 0 is one record")
+	f.IntVar(&o.BatchRecords, "batch-records", 0, "raw driver: records per batch; overrides --batch-size unless 0")
 	f.StringVar(&o.acks, "acks", "all", "acknowledgement: all, 1 or 0")
 	f.StringVar(&o.codec, "codec", "none", "compression: none, gzip, snappy, lz4, zstd")
 	f.StringVar(&o.idempotence, "idempotence", "auto", "idempotent producers: true, false or auto (true for the real driver with acks=all)")
-	f.IntVar(&o.producers, "producers", 1, "number of producers")
-	f.IntVar(&o.connections, "connections", 1, "raw driver: connections per producer, used round-robin")
+	f.IntVar(&o.Producers, "producers", 1, "number of producers")
+	f.IntVar(&o.Connections, "connections", 1, "raw driver: connections per producer, used round-robin")
 	f.VarP(&o.rate, "rate", "r", "total rate of all producers, on a fixed schedule: 5000 records per second, or 10MB/s; 0 is no limit")
-	f.IntVar(&o.keys, "keys", 0, "real driver: number of distinct keys, which choose the partitions; 0 sends no keys")
-	f.StringVar(&o.keyDistribution, "key-distribution", string(load.KeysUniform),
+	f.IntVar(&o.Keys, "keys", 0, "real driver: number of distinct keys, which choose the partitions; 0 sends no keys")
+	f.StringVar((*string)(&o.KeyDistribution), "key-distribution", string(load.KeysUniform),
 		"how often each key occurs: uniform, round-robin, or zipf (skewed: the first of 10,000 keys gets 15 %)")
-	f.IntVar(&o.inFlight, "in-flight", 0,
+	f.IntVar(&o.InFlight, "in-flight", 0,
 		"closed loop: maximum unacknowledged records (real) or batches (raw) per producer; 0 is an open loop")
-	f.IntVar(&o.pipeline, "pipeline", maxIdempotentPipeline, "requests in flight per connection (ignored by the real driver with idempotence)")
-	f.DurationVar(&o.linger, "linger", linger, "how long the real driver waits for a batch to fill")
-	f.IntVar(&o.buffered, "buffered", 10_000, "records that the real driver buffers before it blocks")
-	f.DurationVar(&o.drain, "drain", 10*time.Second, "how long to wait for outstanding responses at the end")
-	f.Float64Var(&o.random, "random", 1, "fraction of incompressible bytes in a record, 0 to 1")
-	f.BoolVar(&o.roundRobin, "round-robin", false, "real driver: switch partitions after every record instead of every batch")
+	f.IntVar(&o.Pipeline, "pipeline", maxIdempotentPipeline, "requests in flight per connection (ignored by the real driver with idempotence)")
+	f.DurationVar(&o.Linger, "linger", linger, "how long the real driver waits for a batch to fill")
+	f.IntVar(&o.Buffered, "buffered", 10_000, "records that the real driver buffers before it blocks")
+	f.DurationVar(&o.Drain, "drain", 10*time.Second, "how long to wait for outstanding responses at the end")
+	f.Float64Var(&common.Values.Random, "random", 1, "fraction of incompressible bytes in a record, 0 to 1")
+	f.BoolVar(&o.RoundRobin, "round-robin", false, "real driver: switch partitions after every record instead of every batch")
 }
 
 // consumeOptions holds the consumer options.
@@ -207,6 +178,18 @@ func (o *commonOptions) validateConnection(c *check) {
 	o.via = wire.Via{Connect: o.config.Dial, Login: o.config.SASL}
 }
 
+// parseConnection returns the options of a command line, which need only say how to connect.
+func parseConnection(args []string) (*commonOptions, error) {
+	o, f := new(commonOptions), pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.ParseErrorsAllowlist.UnknownFlags = true // those of the load
+	o.register(f)
+	var c check
+	err := f.Parse(args)
+	c.rule(err == nil, "%v", err)
+	o.validateConnection(&c)
+	return o, c.err()
+}
+
 // clientSettings maps the keys of Kafka's clients that change a result to kbench's flags.
 var clientSettings = map[string]string{
 	"acks": "acks", "linger.ms": "linger", "batch.size": "batch-size", "compression.type": "codec", "enable.idempotence": "idempotence",
@@ -228,7 +211,7 @@ func (o *commonOptions) warnOfClientSettings() {
 
 // temporaryByDefault makes the topic temporary, unless the user has said which one to use.
 func (o *commonOptions) temporaryByDefault() {
-	o.temporary = o.temporary || !o.flags.Changed("topic") && !o.flags.Changed("temporary-topic")
+	o.Temporary = o.Temporary || !o.flags.Changed("topic") && !o.flags.Changed("temporary-topic")
 }
 
 // validate checks the options, loads the connection settings, and names a temporary topic.
@@ -237,33 +220,31 @@ func (o *commonOptions) validate(c *check) {
 	o.outputs.validate(c)
 	o.remote.validate(c, o.flags)
 	o.warnOfClientSettings()
-	c.rule(o.topics >= 1 && o.topics <= maxWorkers, "--topics must be 1 to %d", maxWorkers)
-	c.rule(o.topics == 1 || !o.verify && o.manifest == "", "--verify and --manifest need a single topic")
+	c.rule(o.Topics >= 1 && o.Topics <= maxWorkers, "--topics must be 1 to %d", maxWorkers)
+	c.rule(o.Topics == 1 || !o.Verify && o.Manifest == "", "--verify and --manifest need a single topic")
 	c.rule(o.startAt.IsZero() || time.Until(o.startAt.Time) > 0, "--start-at %v has passed", &o.startAt)
 	c.rule(time.Until(o.startAt.Time) < unlimited, "--start-at must be within a day")
-	c.rule(o.topic != "", "--topic is empty")
-	if o.temporary {
-		c.rule(o.partitions != 0 && o.manifest == "", "--temporary-topic cannot be combined with --partitions 0 or --manifest")
-		o.topic = fmt.Sprintf("%s-%016x", o.topic, newRun())
+	o.GroupPrefix, o.ExactPartitions, o.ExactConsumers = o.ClientID, o.flags.Changed("partitions"), o.flags.Changed("consumers")
+	c.rule(o.Topic != "", "--topic is empty")
+	if o.Temporary {
+		c.rule(o.Partitions != 0 && o.Manifest == "", "--temporary-topic cannot be combined with --partitions 0 or --manifest")
+		o.Topic = fmt.Sprintf("%s-%016x", o.Topic, newRun())
 	}
-	c.rule(o.partitions >= 0 && o.partitions <= maxPartitions/max(o.topics, 1), "--partitions must be 0 to %d in all", maxPartitions)
-	c.rule(o.replication == -1 || o.replication >= 1 && o.replication <= 1<<15-1, "--replication-factor must be -1 or positive")
-	c.rule(o.driver == "real" || o.driver == "raw", "--driver must be real or raw")
-	c.rule(o.warmUp >= 0, "--warm-up must not be negative")
-	c.rule(o.duration > 0, "--duration must be positive")
+	c.rule(o.Partitions >= 0 && o.Partitions <= maxPartitions/max(o.Topics, 1), "--partitions must be 0 to %d in all", maxPartitions)
+	c.rule(o.Replication == -1 || o.Replication >= 1 && o.Replication <= 1<<15-1, "--replication-factor must be -1 or positive")
+	c.rule(o.Driver == "real" || o.Driver == "raw", "--driver must be real or raw")
+	c.rule(o.WarmUp >= 0, "--warm-up must not be negative")
+	c.rule(o.Duration > 0, "--duration must be positive")
 	c.rule(o.limitsTime > 0, "--limits-time must be positive")
 	c.rule(o.brokerPID >= 0, "--broker-pid must be positive")
 	c.rule(len(o.brokerCPUs) == 0 || o.brokerPID > 0, "--broker-cpus needs --broker-pid")
-	for _, n := range append(o.cpus[:len(o.cpus):len(o.cpus)], o.brokerCPUs...) {
+	for _, n := range append(o.CPUs[:len(o.CPUs):len(o.CPUs)], o.brokerCPUs...) {
 		c.rule(n >= 0 && n <= process.MaxCPU, "--cpus and --broker-cpus must be 0 to %d", process.MaxCPU)
 	}
 }
 
-func (o *commonOptions) raw() bool { return o.driver == "raw" }
-
-// build validates the options and converts them for package load. If stamp is set, records must
-// carry stamps.
-func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run uint64) *load.ProduceOptions {
+// build validates the options, and makes them the producers of the workload. If stamp is set, records must carry stamps.
+func (o *produceOptions) build(c *check, common *commonOptions, stamp bool) {
 	acks, ok := map[string]int16{"all": -1, "-1": -1, "1": 1, "0": 0}[o.acks]
 	c.rule(ok, "--acks must be all, 1 or 0")
 	codec, err := wire.ParseCodec(o.codec)
@@ -271,54 +252,49 @@ func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run 
 	idempotent := o.idempotence == "true" || o.idempotence == "auto" && acks == -1 && !common.raw()
 	c.rule(o.idempotence == "true" || o.idempotence == "false" || o.idempotence == "auto", "--idempotence must be true, false or auto")
 	c.rule(!idempotent || acks == -1, "--idempotence needs --acks all")
-	c.rule(!idempotent || o.pipeline <= maxIdempotentPipeline && (!common.raw() || o.inFlight <= maxIdempotentPipeline),
+	c.rule(!idempotent || o.Pipeline <= maxIdempotentPipeline && (!common.raw() || o.InFlight <= maxIdempotentPipeline),
 		"an idempotent producer may have at most %d requests in flight", maxIdempotentPipeline)
-	c.rule(o.producers >= 1 && o.producers <= maxWorkers/max(common.topics, 1), "--producers must be 1 to %d in all", maxWorkers)
-	c.rule(o.connections >= 1 && o.producers*o.connections*common.topics <= maxConnections,
+	c.rule(o.Producers >= 1 && o.Producers <= maxWorkers/max(common.Topics, 1), "--producers must be 1 to %d in all", maxWorkers)
+	c.rule(o.Connections >= 1 && o.Producers*o.Connections*common.Topics <= maxConnections,
 		"--connections must be 1 to %d for all producers together", maxConnections)
-	c.rule(o.connections <= 1 || common.raw() && !idempotent && !stamp,
+	c.rule(o.Connections <= 1 || common.raw() && !idempotent && !stamp,
 		"--connections needs --driver raw, and cannot be combined with --idempotence or --verify because it reorders batches")
 	c.rule(!stamp || !common.raw() || codec == wire.CodecNone, "the raw driver can stamp records only with --codec none")
-	c.rule(!common.verify || acks != 0, "--verify needs acknowledgements: --acks 1 or all")
-	c.rule(o.batchSize <= maxRecordSize, "--batch-size must be at most %d", maxRecordSize)
-	c.rule(o.records == 0 || common.raw(), "--batch-records needs --driver raw")
-	c.rule(o.rate.perSecond >= 0, "--rate must not be negative")
-	distribution := load.KeyDistribution(o.keyDistribution)
+	c.rule(!common.Verify || acks != 0, "--verify needs acknowledgements: --acks 1 or all")
+	c.rule(o.BatchBytes <= maxRecordSize, "--batch-size must be at most %d", maxRecordSize)
+	c.rule(o.BatchRecords == 0 || common.raw(), "--batch-records needs --driver raw")
+	c.rule(o.rate.PerSecond >= 0, "--rate must not be negative")
+	distribution := o.KeyDistribution
 	c.rule(distribution == load.KeysUniform || distribution == load.KeysZipf || distribution == load.KeysRoundRobin,
 		"--key-distribution must be uniform, zipf or round-robin")
-	c.rule(o.keys > 0 || o.keys == 0 && !o.flags.Changed("key-distribution"), "--key-distribution needs --keys, which must be positive")
-	c.rule(o.keys == 0 || !common.raw() && !o.roundRobin, "--keys needs --driver real, and cannot be combined with --round-robin")
-	c.rule(o.transaction >= 0 && o.transaction <= maxBuffered, "--transaction-records must be 0 to %d", maxBuffered)
-	c.rule(o.transaction == 0 || !common.raw() && idempotent, "--transaction-records needs --driver real and idempotent producers")
-	c.rule(o.transaction == 0 || o.inFlight == 0, "--transaction-records cannot be combined with --in-flight")
-	c.rule(o.inFlight >= 0 && o.inFlight <= maxBuffered, "--in-flight must be 0 to %d", maxBuffered)
-	c.rule(o.pipeline >= 1 && o.pipeline <= maxPipeline, "--pipeline must be 1 to %d", maxPipeline)
-	c.rule(o.buffered >= 1 && o.buffered <= maxBuffered, "--buffered must be 1 to %d", maxBuffered)
-	c.rule(o.drain >= 0 && o.linger >= 0, "--drain and --linger must not be negative")
-	payload := o.payload(c, stamp, run)
-	c.rule(o.records >= 0 && o.records <= maxRecordSize && (payload == nil || o.records*max(1, payload.Size()) <= maxRecordSize),
+	c.rule(o.Keys > 0 || o.Keys == 0 && !common.flags.Changed("key-distribution"), "--key-distribution needs --keys, which must be positive")
+	c.rule(o.Keys == 0 || !common.raw() && !o.RoundRobin, "--keys needs --driver real, and cannot be combined with --round-robin")
+	c.rule(o.TransactionRecords >= 0 && o.TransactionRecords <= maxBuffered, "--transaction-records must be 0 to %d", maxBuffered)
+	c.rule(o.TransactionRecords == 0 || !common.raw() && idempotent, "--transaction-records needs --driver real and idempotent producers")
+	c.rule(o.TransactionRecords == 0 || o.InFlight == 0, "--transaction-records cannot be combined with --in-flight")
+	c.rule(o.InFlight >= 0 && o.InFlight <= maxBuffered, "--in-flight must be 0 to %d", maxBuffered)
+	c.rule(o.Pipeline >= 1 && o.Pipeline <= maxPipeline, "--pipeline must be 1 to %d", maxPipeline)
+	c.rule(o.Buffered >= 1 && o.Buffered <= maxBuffered, "--buffered must be 1 to %d", maxBuffered)
+	c.rule(o.Drain >= 0 && o.Linger >= 0, "--drain and --linger must not be negative")
+	payload := common.payload(c, stamp)
+	c.rule(o.BatchRecords >= 0 && (payload == nil || o.BatchRecords <= maxRecordSize/max(1, payload.Size())),
 		"a batch of --batch-records may have at most %d bytes", maxRecordSize)
 	if len(*c) > 0 {
-		return nil
+		return
 	}
-	return &load.ProduceOptions{
-		Via:     common.via,
-		Brokers: common.Bootstrap, ClientID: common.clientID, Topic: common.topic, Producers: o.producers, Connections: o.connections,
-		RecordSize: payload.Size(), BatchBytes: int(o.batchSize), BatchRecords: o.records, Acks: acks, Codec: codec, Idempotent: idempotent,
-		Linger: o.linger, Buffered: o.buffered, Pipeline: o.pipeline, Rate: o.rate.records(payload.Size()), InFlight: o.inFlight, Drain: o.drain,
-		RoundRobin: o.roundRobin, TransactionRecords: o.transaction, TransactionalID: fmt.Sprintf("%s-%x", common.clientID, run),
-		Payload: payload, Keys: o.keys, KeyDistribution: distribution,
-	}
+	o.Acks, o.Codec, o.Idempotent, o.RecordSize = acks, codec, idempotent, payload.Size()
+	o.Rate = o.rate.Records(float64(o.RecordSize))
+	common.Produce, common.ExtendDrain = o.ProduceOptions, !common.flags.Changed("drain")
+	common.warnOfIgnoredFlags()
 }
 
-func (o *consumeOptions) build(c *check, common *commonOptions) *load.ConsumeOptions {
+func (o *consumeOptions) build(c *check) load.ConsumeOptions {
 	c.rule(o.consumers >= 1 && o.consumers <= maxConsumers, "--consumers must be 1 to %d", maxConsumers)
 	c.rule(o.maxWait >= 0 && o.maxWait <= time.Hour, "--fetch-max-wait must be 0 to 1h")
 	c.rule(o.maxBytes > 0 && o.partitionMax > 0, "--fetch-max-bytes and --partition-max-bytes must be positive")
 	c.rule(o.maxBytes <= 1<<30, "--fetch-max-bytes must be at most 1 GiB")
-	return &load.ConsumeOptions{
-		Via:     common.via,
-		Brokers: common.Bootstrap, ClientID: common.clientID, Topic: common.topic, Consumers: o.consumers, AtEnd: load.AtEndStop,
+	return load.ConsumeOptions{
+		Consumers: o.consumers, AtEnd: load.AtEndStop,
 		MinBytes: int32(o.minBytes), MaxBytes: int32(o.maxBytes), PartitionMaxBytes: int32(o.partitionMax),
 		MaxWaitMs: int32(o.maxWait / time.Millisecond), Pipeline: 1,
 	}

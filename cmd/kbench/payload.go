@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -49,47 +50,57 @@ By default, these are the events that "kbench produce --events" sends.`,
 	return cmd
 }
 
-// payload returns the generator of record values that the options select, or nil after a failed rule.
-func (o *produceOptions) payload(c *check, stamp bool, run uint64) *load.Payload {
-	if !o.events && o.payloadFile == "" {
-		c.rule(o.recordSize <= maxRecordSize, "--record-size must be at most %d", maxRecordSize)
-		c.rule(!stamp || o.recordSize >= integrity.StampSize,
+// Values says what the records hold: events, the lines of a file, or else bytes of which a share is random.
+type Values struct {
+	Events bool
+	File   string
+	Size   bytesFlag
+	Random float64
+}
+
+// payload validates the flags of the values, and returns their generator, or nil after a failed rule.
+func (o *commonOptions) payload(c *check, stamp bool) *load.Payload {
+	v := o.Values
+	if !v.Events && v.File == "" {
+		c.rule(v.Size <= maxRecordSize, "--record-size must be at most %d", maxRecordSize)
+		c.rule(!stamp || v.Size >= integrity.StampSize,
 			"records that are checked or timed end to end need --record-size %d or more", integrity.StampSize)
-		c.rule(o.random >= 0 && o.random <= 1, "--random must be 0 to 1")
+		c.rule(v.Random >= 0 && v.Random <= 1, "--random must be 0 to 1")
 		if len(*c) > 0 {
 			return nil
 		}
-		return load.NewPayload(int(o.recordSize), run, stamp, o.random)
+	} else {
+		c.rule(!v.Events || v.File == "", "--events cannot be combined with --payload-file")
+		c.rule(!o.flags.Changed("record-size") && !o.flags.Changed("random"),
+			"--record-size and --random cannot be combined with --events or --payload-file")
 	}
-	c.rule(!o.events || o.payloadFile == "", "--events cannot be combined with --payload-file")
-	c.rule(!o.flags.Changed("record-size") && !o.flags.Changed("random"),
-		"--record-size and --random cannot be combined with --events or --payload-file")
-	var p *load.Payload
-	text, err := o.payloadText()
-	if err == nil {
-		p, err = load.NewLinesPayload(text, run, stamp)
-	}
+	p, err := v.payload(0, stamp)
 	c.rule(err == nil, "--payload-file: %v", err)
 	c.rule(err != nil || p.Largest() <= maxRecordSize, "--payload-file: a line may have at most %d bytes", maxRecordSize)
 	return p
 }
 
-// payloadText returns the generated events, or the contents of the payload file.
-func (o *produceOptions) payloadText() (text []byte, err error) {
-	if o.events {
+// payload returns the generator of a run's values.
+func (v Values) payload(run uint64, stamp bool) (*load.Payload, error) {
+	var text []byte
+	if v.Events {
 		events := load.NewEvents(defaultSeed)
 		for range payloadEvents {
 			text = events.Append(text)
 		}
-		return text, nil
+		return load.NewLinesPayload(text, run, stamp)
 	}
-	f, err := os.Open(o.payloadFile)
+	if v.File == "" {
+		return load.NewPayload(int(v.Size), run, stamp, v.Random), nil
+	}
+	f, err := os.Open(v.File)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	if text, err = io.ReadAll(io.LimitReader(f, maxPayloadFile+1)); len(text) > maxPayloadFile {
-		return nil, fmt.Errorf("%s is larger than %d MiB", o.payloadFile, maxPayloadFile>>20)
+	text, err = io.ReadAll(io.LimitReader(f, maxPayloadFile+1))
+	if err != nil || len(text) > maxPayloadFile {
+		return nil, cmp.Or(err, fmt.Errorf("%s is larger than %d MiB", v.File, maxPayloadFile>>20))
 	}
-	return text, err
+	return load.NewLinesPayload(text, run, stamp)
 }

@@ -78,7 +78,7 @@ func TestMoreConsumersThanFetchSessions(t *testing.T) {
 	var c check
 	o := defaultConsumer()
 	o.consumers = 1800
-	if o.build(&c, new(commonOptions)); c.err() != nil {
+	if o.build(&c); c.err() != nil {
 		t.Error(c.err())
 	}
 }

@@ -49,7 +49,7 @@ there are members.`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("partitions") {
-				common.partitions = o.members + 1
+				common.Partitions = o.members + 1
 			}
 			return runRebalance(cmd, common, o)
 		},
@@ -71,9 +71,9 @@ func (o *rebalanceOptions) validate(c *check, common *commonOptions) {
 	c.rule(o.protocol == "classic" || o.protocol == "consumer", "--protocol must be classic or consumer")
 	c.rule(assignors[o.assignor] != nil, "--assignor must be range or cooperative-sticky")
 	c.rule(o.heartbeat > 0 && o.heartbeat <= time.Minute/2, "--heartbeat must be above 0 and at most 30s")
-	c.rule(common.partitions == 0 || common.partitions > o.members,
+	c.rule(common.Partitions == 0 || common.Partitions > o.members,
 		"--partitions must be more than --members, so that every member gets a partition")
-	c.rule(!common.verify && common.manifest == "", "--verify and --manifest do not apply: rebalance sends no records")
+	c.rule(!common.Verify && common.Manifest == "", "--verify and --manifest do not apply: rebalance sends no records")
 	c.refuse(common.flags, "only produce, consume and e2e can be merged", "start-at")
 }
 
@@ -85,23 +85,23 @@ func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions
 	if err := c.err(); err != nil {
 		return err
 	}
-	s, err := begin(cmd, common)
+	s, err := begin(cmd.Context(), common)
 	if err != nil {
 		return err
 	}
 	defer s.target.close()
 	if s.target.endpoint.Partitions <= o.members {
 		return fmt.Errorf("%w: topic %s has %d partitions, too few for %d members and one more",
-			errUsage, common.topic, s.target.endpoint.Partitions, o.members)
+			errUsage, common.Topic, s.target.endpoint.Partitions, o.members)
 	}
-	name := fmt.Sprintf("%s-%x", common.clientID, newRun())
+	name := fmt.Sprintf("%s-%x", common.ClientID, newRun())
 	coordinator, err := s.target.coordinator(cmd.Context(), name)
 	if err != nil {
 		return fmt.Errorf("find the coordinator of group %s: %w", name, err)
 	}
 	options := &members.Options{
-		Via:         common.via,
-		Coordinator: coordinator, ClientID: common.clientID, Group: name, Topic: common.topic, Partitions: s.target.endpoint.Partitions, Heartbeat: o.heartbeat,
+		Via: common.via, Coordinator: coordinator, ClientID: common.ClientID, Group: name, Topic: common.Topic,
+		Partitions: s.target.endpoint.Partitions, Heartbeat: o.heartbeat,
 	}
 	if o.protocol == "classic" {
 		options.Assignor = assignors[o.assignor]()
@@ -113,27 +113,27 @@ func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions
 	if !s.result.Interrupted {
 		err = errors.Join(err, closeErr)
 	}
-	return s.finish(err)
+	return common.conclude(cmd, s.finish(err))
 }
 
 // rebalance forms the group, and then adds and removes one member until the time is up.
 func (s *session) rebalance(group *members.Group, o *rebalanceOptions) error {
 	r := &report.Rebalances{Protocol: o.protocol, Members: o.members}
 	began := pace.Now()
-	formed, err := group.Join(s.cmd.Context(), o.members)
+	formed, err := group.Join(s.ctx, o.members)
 	if err != nil {
 		return fmt.Errorf("form a group of %d members: %w", o.members, err)
 	}
 	r.Formed = formed
 	s.result.Rebalances = r
-	if err := comeAndGo(s.cmd.Context(), group, s.o.warmUp, latency.NewRecorder()); err != nil {
+	if err := comeAndGo(s.ctx, group, s.o.WarmUp, latency.NewRecorder()); err != nil {
 		return err
 	}
 	group.Waits() // discard the waits so far
 	times := latency.NewSet(1)
 	now := pace.Now()
 	w := load.Window{Start: began, From: now, End: now + int64(unlimited)}
-	err = s.measure(w, rebalanceState(w, times), func(ctx context.Context) error { return comeAndGo(ctx, group, s.o.duration, times[0]) })
+	err = s.measure(w, rebalanceState(w, times), func(ctx context.Context) error { return comeAndGo(ctx, group, s.o.Duration, times[0]) })
 	r.Latency, r.Waits = times.Total(), group.Waits()
 	if b := s.result.Broker; b != nil && r.Latency.Count > 0 {
 		r.BrokerCPUSeconds = b.CPUSeconds / float64(r.Latency.Count)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"time"
 
@@ -43,7 +42,7 @@ topics only with --names. It says what could not be seen, and what is assumed in
 	}
 	f := cmd.Flags()
 	o.common.registerConnection(f)
-	f.DurationVarP(&o.common.duration, "duration", "d", time.Minute, "how long to record")
+	f.DurationVarP(&o.common.Duration, "duration", "d", time.Minute, "how long to record")
 	f.StringVar(&o.out, "out", "", "write the scenario to this `file` instead of printing it; the name must end in "+scenario.Extension)
 	f.StringVar(&o.topics, "topics", "", "record only the topics whose whole name matches this regular `expression`")
 	f.BoolVar(&o.names, "names", false, "write the names of the busiest topics into the file")
@@ -55,12 +54,12 @@ func (o *recordOptions) run(cmd *cobra.Command) error {
 	var c check
 	o.common.validateConnection(&c)
 	(&outputs{jsonFile: o.out}).validate(&c)
-	c.rule(o.out == "" || filepath.Ext(o.out) == scenario.Extension, "--out: %v", scenario.ErrExtension)
-	c.rule(o.common.duration >= time.Second && o.common.duration <= unlimited, "--duration must be 1s to 24h")
+	c.rule(o.out == "" || scenario.IsFile(o.out), "--out: %v", scenario.ErrExtension)
+	c.rule(o.common.Duration >= time.Second && o.common.Duration <= unlimited, "--duration must be 1s to 24h")
 	c.rule(o.maxBytes >= 64<<10 && o.maxBytes <= 1<<30, "--max-bytes must be 64 KiB to 1 GiB")
 	options := record.Options{
-		Duration: o.common.duration, Timeout: o.common.Timeout, MaxBytes: int64(o.maxBytes), Names: o.names,
-		Progress: func(round, of int) { fmt.Fprintf(cmd.ErrOrStderr(), "recorded %d %%\n", 100*round/of) },
+		Duration: o.common.Duration, Timeout: o.common.Timeout, MaxBytes: int64(o.maxBytes), Names: o.names,
+		Progress: func(stage, of int) { fmt.Fprintf(cmd.ErrOrStderr(), "recorded %d %%\n", 100*stage/of) },
 	}
 	if o.topics != "" {
 		var err error

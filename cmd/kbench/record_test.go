@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -30,13 +31,15 @@ import (
 type front struct {
 	address string // the broker advertises it
 
-	paused atomic.Bool // no request gets a response
+	paused atomic.Bool  // no request gets a response
+	delay  atomic.Int64 // of each Produce and EndTxn request
 
 	mu sync.Mutex
 	// beforeEnds is called before kbench gets end offsets, so that records are written during a recording, however slow the machine is.
-	beforeEnds func(round int)
-	requests   map[kmsg.Key]int
-	fetched    int // the bytes of the responses to Fetch
+	beforeEnds  func(round int)
+	beforeFetch func() // may be nil
+	requests    map[kmsg.Key]int
+	fetched     int // the bytes of the records in the responses to Fetch
 }
 
 func startFront(t *testing.T) *front {
@@ -73,20 +76,38 @@ func (f *front) serve(client net.Conn, address string) {
 			if key == kmsg.ListOffsets {
 				f.beforeEnds(f.requests[key])
 			}
+			if key == kmsg.Fetch && f.beforeFetch != nil {
+				f.beforeFetch()
+			}
 			f.requests[key]++
 			f.mu.Unlock()
+		}
+		if key == kmsg.Produce || key == kmsg.EndTxn {
+			time.Sleep(time.Duration(f.delay.Load()))
 		}
 		_, _ = broker.Write(request) // the read fails too
 		response := readFrame(broker)
 		if counted && key == kmsg.Fetch {
 			f.mu.Lock()
-			f.fetched += len(response)
+			f.fetched += recordBytes(request, response)
 			f.mu.Unlock()
 		}
 		if _, err := client.Write(response); err != nil || response == nil {
 			return
 		}
 	}
+}
+
+func recordBytes(request, response []byte) (n int) {
+	const versionAt, bodyAt = 6, 9
+	resp := kmsg.FetchResponse{Version: int16(binary.BigEndian.Uint16(request[versionAt:]))}
+	_ = resp.ReadFrom(response[min(bodyAt, len(response)):]) // the connection may have ended
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			n += len(p.RecordBatches)
+		}
+	}
+	return n
 }
 
 // readFrame returns a frame with its size, or nil.
@@ -228,16 +249,20 @@ func TestRecordEstimatesBatchesPerRequest(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	producer := f.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing())
+	producers := map[string]*kgo.Client{}
+	for name := range topics {
+		producers[name] = f.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing())
+	}
 	s, err := scenario.Read(f.recorded(t, func(round int) {
 		for name, topic := range topics {
+			producer := producers[name]
 			for i := range partitions * keys {
 				at := start.Add(time.Duration(round)*time.Second + time.Duration(i/keys)*topic.gap)
 				producer.Produce(ctx, &kgo.Record{Topic: name, Partition: int32(i / keys), Key: fmt.Append(nil, i), Timestamp: at}, nil)
 			}
-		}
-		if err := producer.Flush(ctx); err != nil {
-			t.Error(err)
+			if err := producer.Flush(ctx); err != nil {
+				t.Error(err)
+			}
 		}
 	}))
 	if err != nil || len(s.Traffic) != len(topics) {
@@ -295,10 +320,10 @@ func TestRecordManyTopics(t *testing.T) {
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	const framing = 200 // of a batch, or of a response
+	const framing = 200 // of a batch
 	fetches := f.requests[kmsg.Fetch]
 	t.Logf("%d fetches with %d bytes, %d MiB of memory:\n%s", fetches, f.fetched, peak>>20, &out)
-	if fetches == 0 || f.fetched > maxBytes+valueBytes+framing*(1+fetches) || (peak > maxMemory && !heaptest.Race) {
+	if fetches == 0 || f.fetched > maxBytes+valueBytes+framing || (peak > maxMemory && !heaptest.Race) {
 		t.Error("too much is used, or nothing is sampled")
 	}
 	s, err := scenario.Read(writeScenario(t, "many", out.String()))
@@ -381,4 +406,61 @@ func TestRecordUnderAQuota(t *testing.T) {
 	if n := f.requests[kmsg.Fetch]; n >= partitions {
 		t.Errorf("%d fetches", n)
 	}
+}
+
+func TestRecordJoinsClientsAcrossTopics(t *testing.T) {
+	t.Parallel()
+	topics := strings.Fields("a b c d e f")
+	f, ctx := startFront(t), t.Context()
+	if _, err := adminOf(t, f.address).CreateTopics(ctx, 1, 1, nil, topics...); err != nil {
+		t.Fatal(err)
+	}
+	producer := f.client(t, kgo.TransactionalID("t"))
+	committed := f.client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	commit := func(int) {
+		var records []*kgo.Record
+		for _, topic := range topics {
+			records = append(records, &kgo.Record{Topic: topic, Value: []byte("v")})
+		}
+		err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(ctx, records...).FirstErr())
+		err = errors.Join(err, producer.EndTransaction(ctx, kgo.TryCommit))
+		for n := 0; err == nil && n < len(topics); { // then all markers are written
+			fetches := committed.PollFetches(ctx)
+			n, err = n+fetches.NumRecords(), fetches.Err()
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	commit(0)
+	s, err := scenario.Read(f.recorded(t, commit))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if sum := s.Traffic.Totals(); sum.Producers != 1 || sum.Groups != 1 || math.Round(s.Traffic[0].Producers[0].Transaction) != 6 {
+		t.Errorf("%+v\n%s", sum, s.Text)
+	}
+}
+
+// All records are gone at the end of their round.
+func TestRecordFollowsAPurgedTopic(t *testing.T) {
+	t.Parallel()
+	f, ctx := startFront(t), t.Context()
+	admin := adminOf(t, f.address)
+	if _, err := admin.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	produce := func() { f.produce(t, &kgo.Record{Topic: "t", Value: make([]byte, 10_000)}) }
+	file := f.recorded(t, func(round int) {
+		if round == 1 {
+			produce()
+		}
+		if _, err := admin.DeleteRecords(ctx, kadm.Offsets{"t": {0: {Topic: "t", At: -1}}}); err != nil {
+			t.Error(err)
+		}
+		if round >= 2 { // the first fetch may still look for the record of round 1
+			f.beforeFetch = produce
+		}
+	})
+	wantFile(t, file, "size=10000")
 }

@@ -88,7 +88,11 @@ const cleanUpTime = 90 * time.Second
 // start adds a worker, and sends it a job.
 func (o *remoteOptions) start(to *hosts, name string, j job) error {
 	// ssh passes the program to a shell. It is the only text that a shell sees.
-	p, err := remote.Start[message](append(strings.Fields(o.ssh), name, command.Quote(o.kbench), "worker"), silenceTimeout)
+	program := command.Quote(o.kbench)
+	if path, inHome := strings.CutPrefix(o.kbench, "~/"); inHome {
+		program = "~/" + command.Quote(path)
+	}
+	p, err := remote.Start[message](append(strings.Fields(o.ssh), name, program, "worker"), silenceTimeout)
 	if err != nil {
 		return fmt.Errorf("host %s: %w", name, err)
 	}
@@ -116,6 +120,8 @@ func (all hosts) receive(ctx context.Context, expected func(message) bool) ([]me
 			return err
 		case messages[i].Error != "":
 			return fmt.Errorf("on %s: %s", all[i].name, messages[i].Error)
+		case messages[i].Failure != nil && !hasResult(messages[i]):
+			return fmt.Errorf("on %s: %w", all[i].name, messages[i].Failure)
 		case !expected(messages[i]):
 			return fmt.Errorf("the worker on %s has sent an unexpected message", all[i].name)
 		}

@@ -8,36 +8,21 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/dustin/go-humanize"
-	"github.com/spf13/pflag"
 
 	"kserver/cmd/kbench/internal/load"
+	"kserver/cmd/kbench/internal/pace"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/scenario"
 	"kserver/cmd/kbench/traffic"
 )
 
-// replayOptions holds the options of a workload that is recorded traffic.
-type replayOptions struct {
-	lines   []string
-	scale   float64
-	file    string          // from which the lines are, or ""
-	traffic traffic.Traffic // of the lines; nil for any other workload
-	// producers multiplies those of the file. A search raises it.
-	producers float64
-}
+// minSegmentBytes applies to all clusters, so that they get the same topics.
+const minSegmentBytes = 1 << 20
 
 const scaleUsage = "multiply the rates of recorded traffic by this factor"
-
-func (o *replayOptions) register(f *pflag.FlagSet) {
-	f.Float64Var(&o.scale, "scale", 1, scaleUsage)
-	f.Float64Var(&o.producers, "scale-producers", 1, "multiply the producers of recorded traffic by this factor, at the same total rate")
-	f.StringArrayVar(&o.lines, scenario.TrafficFlag, nil, "a line of recorded traffic")
-	f.Lookup(scenario.TrafficFlag).Hidden = true // users give a scenario file
-}
 
 // decidedByTraffic are the flags of a workload whose values recorded traffic has for each topic.
 var decidedByTraffic = []string{
@@ -47,7 +32,7 @@ var decidedByTraffic = []string{
 }
 
 // useScenario makes the recorded traffic of a scenario file the workload.
-func (o *workload) useScenario(file string) error {
+func (o *loadOptions) useScenario(file string) error {
 	s, err := scenario.Read(file)
 	if err == nil && len(s.Traffic) == 0 {
 		err = fmt.Errorf("%s has no recorded traffic; kbench compare runs other scenarios", file)
@@ -58,7 +43,10 @@ func (o *workload) useScenario(file string) error {
 	if commands := s.Commands(); len(commands) > 1 || len(commands[0]) > 1 {
 		o.common.warnings = append(o.common.warnings, "not honoured: only kbench compare runs the commands of "+file+" with their flags")
 	}
-	o.replay.file = file
+	o.file, o.common.warnings = file, append(o.common.warnings, s.Gaps()...)
+	if !o.common.flags.Changed("duration") {
+		o.common.Duration = s.Traffic.WholePeriods(o.common.Duration)
+	}
 	for _, line := range s.Traffic.Args() {
 		err = cmp.Or(err, o.common.flags.Set(scenario.TrafficFlag, line))
 	}
@@ -66,89 +54,58 @@ func (o *workload) useScenario(file string) error {
 }
 
 // validateTraffic reads the recorded traffic, if there is any, and lets it decide the topics.
-func (o *workload) validateTraffic(c *check) {
-	r, f := &o.replay, o.common.flags
-	if len(r.lines) == 0 {
+func (o *loadOptions) validateTraffic(c *check) {
+	w, f := &o.common.Workload, o.common.flags
+	if len(o.lines) == 0 {
 		c.refuse(f, "it needs a scenario with recorded traffic", "scale", "scale-producers")
 		return
 	}
 	c.refuse(f, "the recorded traffic decides that; edit its file", decidedByTraffic...)
-	c.rule(!o.common.raw(), "recorded traffic needs --driver real")
+	c.rule(!w.raw(), "recorded traffic needs --driver real")
 	var err error
-	r.traffic, err = traffic.ParseArgs(r.lines)
+	w.Traffic, err = traffic.ParseArgs(o.lines)
 	c.rule(err == nil, "%v", err)
-	rate := r.scale * r.traffic.Totals().Rate
-	c.rule(r.scale > 0 && rate <= maxRate, "--scale must be positive, and give at most %g records a second", maxRate)
-	c.rule(r.producers > 0, "--scale-producers must be positive")
-	for i, t := range r.traffic {
-		set := topicSet{scenario.TopicNames(fmt.Sprint(o.common.topic, "-", i), t.Count), t.Partitions, cmp.Or(t.Replicas, -1), t.Config, true}
-		set.config["max.message.bytes"] = strconv.Itoa(t.MaxMessageBytes())
-		maps.Copy(set.config, o.common.topicConfig)
-		if f.Changed("replication-factor") {
-			set.replicas, set.atMost = o.common.replication, false
+	rate := w.Scale * w.Traffic.Totals().Rate
+	c.rule(w.Scale > 0 && rate <= traffic.MaxRate, "--scale must be positive, and give at most %g records a second", traffic.MaxRate)
+	c.rule(w.ScaleProducers > 0 && w.ScaleProducers <= traffic.MaxClients,
+		"--scale-producers must be positive, and at most %d", traffic.MaxClients)
+	w.ExactPartitions, w.ExactReplicas = true, f.Changed("replication-factor")
+	for _, t := range w.Traffic {
+		t.Config["max.message.bytes"] = strconv.Itoa(t.MaxMessageBytes())
+		if bytes, err := strconv.Atoi(t.Config["segment.bytes"]); err == nil && bytes < minSegmentBytes {
+			t.Config["segment.bytes"] = strconv.Itoa(minSegmentBytes)
+			o.common.warnings = append(o.common.warnings, "larger segments: those of "+t.Name+" have 1 MiB, the least that Kafka 4 accepts")
 		}
-		o.common.sets = append(o.common.sets, set)
-	}
-}
-
-// load returns the traffic to generate, with no more clients than one process runs.
-func (o *replayOptions) load(r *report.Result) traffic.Traffic {
-	sum := o.traffic.Totals()
-	producers, members := min(o.producers, maxWorkers/float64(sum.Producers)), min(1, maxConsumers/float64(sum.Members))
-	if producers < o.producers || members < 1 {
-		r.Warn("fewer clients: one process runs about %d producers and %d consumers; --hosts adds more", maxWorkers, maxConsumers)
-	}
-	scaled := o.traffic.Scaled(o.scale, producers, members)
-	var cut []string
-	for _, t := range scaled {
-		if slices.ContainsFunc(t.Producers, load.CutsTransactions) {
-			cut = append(cut, t.Name)
+		maps.Copy(t.Config, w.TopicConfig)
+		if w.ExactReplicas {
+			t.Replicas = w.Replication
 		}
 	}
-	if len(cut) > 0 {
-		r.Warn("shorter transactions: those of %s end after %v, so they have fewer records than in the file, and there are more commits",
-			strings.Join(cut, ", "), load.MaxTransactionTime)
-	}
-	return scaled
 }
 
-// replayedSet is a set of topics with its clients.
-type replayedSet struct {
-	*traffic.Topics
-	first   int // the index of its first topic in the target
-	replays []*load.Replay
-}
-
-// measureTraffic is measure for recorded traffic.
-func (o *workload) measureTraffic(s *session, po *load.ProduceOptions, co *load.ConsumeOptions, run uint64) error {
-	all, first := o.replay.load(s.result), 0
-	var sets []*replayedSet
-	for _, t := range all {
-		sets, first = append(sets, &replayedSet{Topics: t, first: first}), first+t.Count
+// replay runs recorded traffic, with no more clients than one process runs.
+func (s *session) replay(po load.ProduceOptions, run uint64) error {
+	sum := s.o.Traffic.Totals()
+	clients, members := min(s.o.ScaleProducers, maxWorkers/float64(sum.Producers)), min(1, maxConsumers/float64(sum.Members))
+	if clients < s.o.ScaleProducers || members < 1 {
+		s.result.Warn("fewer clients: one process runs about %d producers and %d consumers; --hosts adds more", maxWorkers, maxConsumers)
 	}
-	sum := all.Totals()
+	all := s.o.Traffic.Scaled(s.o.Scale, clients, members)
+	sum = all.Totals()
 	s.result.Workload = fmt.Sprintf("recorded traffic: %d producer(s) send %s records (%s) a second to %d topic(s), which %d group(s) read",
 		sum.Producers, humanize.Commaf(math.Round(sum.Rate*100)/100), humanize.BytesN(uint64(sum.Bytes), 3), sum.Topics, sum.Groups)
-	producers, err := s.prepareReplay(sets, po)
+	lines, producers, err := s.prepareReplay(all, po)
+	defer producers.close()
 	if err != nil {
 		return err
 	}
 	var arrived atomic.Int64
-	co.Visit = func(worker int, _ int32, _ int64, value []byte, now int64) error {
-		if due := load.ReplayTime(value); due >= s.window.Start && due <= now {
-			s.consumed.Done(worker, due, due, now, 1, int64(len(value)))
-		} else {
-			s.consumed.Count(now, 1, int64(len(value)))
-		}
-		arrived.Add(1)
-		return nil
-	}
-	consumers, err := s.prepareReplayGroups(sets, co, run)
+	consumers, err := s.prepareReplayGroups(all, run, &arrived)
 	defer consumers.close()
 	if err != nil {
 		return err
 	}
-	w, err := s.newWindow(o.common.warmUp, o.common.duration)
+	w, err := s.newWindow(s.o.WarmUp)
 	if err != nil {
 		return err
 	}
@@ -156,76 +113,115 @@ func (o *workload) measureTraffic(s *session, po *load.ProduceOptions, co *load.
 	if sum.Groups > 0 {
 		s.consumed = load.NewMeter(w, consumers.workers)
 	}
-	err = o.produceAndConsume(s, w, &producers, &consumers, sum.Rate, sum.Consumed, func() (lag int64) {
-		for _, set := range sets {
-			for _, r := range set.replays {
-				lag += r.Acknowledged.Load() * int64(len(set.Groups))
+	err = s.produceAndConsume(w, &producers, &consumers, sum.Rate, sum.Consumed, func() (lag int64) {
+		for _, l := range lines {
+			for _, g := range l.Set.Groups {
+				if g.Percent == 100 {
+					lag += l.Acknowledged.Load()
+				}
 			}
 		}
 		return lag - arrived.Load()
 	})
-	for _, set := range sets {
-		s.result.Replay = append(s.result.Replay, set.replayed()...)
+	for _, l := range lines {
+		s.result.Replay = append(s.result.Replay, l.Sent)
 	}
 	return err
 }
 
-// prepareReplay sets up the producers. They connect when they run.
-func (s *session) prepareReplay(sets []*replayedSet, template *load.ProduceOptions) (f fleet, _ error) {
-	for i, set := range sets {
-		for j, p := range set.Producers {
-			o := *template
-			o.Incidents, o.TransactionalID = s.incidents, fmt.Sprint(template.TransactionalID, "-", i, "-", j)
-			r, err := load.NewReplay(&o, set.Topics, p, s.target.topics[set.first:][:set.Count])
-			if err != nil {
-				return f, err
+// prepareReplay connects the producers. The caller closes the fleet, also after an error.
+func (s *session) prepareReplay(all traffic.Traffic, template load.ProduceOptions) (lines []*load.ReplayLine, f fleet, _ error) {
+	var shared [][]*load.ReplayLine // the lines of the same producers
+	t, first := s.target, 0
+	for _, set := range all {
+		for i, p := range set.Producers {
+			l := &load.ReplayLine{Set: set, Producers: p, Topics: t.topics[first:][:set.Count], Leaders: t.leaders[first:][:set.Count]}
+			l.Sent = report.Replayed{Name: set.Name, File: report.Shape{Rate: p.Rate, Size: p.Size.Mean(), Batch: p.Batch.Mean(), Ratio: p.Ratio}}
+			if len(set.Producers) > 1 {
+				l.Sent.Name = fmt.Sprint(set.Name, ", producers ", i+1)
 			}
-			set.replays, f.workers = append(set.replays, r), max(f.workers, p.Count)
-			f.topics = append(f.topics, clients{run: func(ctx context.Context, m *load.Meter) error { return r.Run(ctx, &o, m) }})
+			if p.Transaction > 0 {
+				l.Sent.File.Commits = p.Rate / p.Transaction
+			}
+			at := slices.IndexFunc(shared, func(other []*load.ReplayLine) bool { return p.Name != "" && other[0].Producers.Name == p.Name })
+			if at < 0 {
+				at, shared = len(shared), append(shared, nil)
+			}
+			lines, shared[at] = append(lines, l), append(shared[at], l)
 		}
+		first += set.Count
 	}
-	return f, nil
+	err := f.prepare(s.ctx, len(shared), func(ctx context.Context, i int) (clients, error) {
+		o := template
+		o.TransactionalID = fmt.Sprint(template.TransactionalID, "-", i)
+		r, err := load.PrepareReplay(ctx, o, shared[i], i, t.endpoint.Features["transaction.version"] >= 2)
+		return clients{len(r), r.Run, r.Close}, err
+	})
+	return lines, f, err
 }
 
-// prepareReplayGroups forms the groups at the ends of their topics. The caller closes the result, also after an error.
-func (s *session) prepareReplayGroups(sets []*replayedSet, template *load.ConsumeOptions, run uint64) (f fleet, _ error) {
-	t := s.target
-	ends, err := t.ends(s.cmd.Context())
+// replayedGroup is a consumer group with all its topics.
+type replayedGroup struct {
+	traffic.Group
+	topics        []int // indexes in the target
+	partitions    int
+	transactional bool
+	rate          float64 // at which it reads
+	read          atomic.Int64
+}
+
+// prepareReplayGroups forms the groups at the ends of their topics. arrived counts the records of those that are to keep up.
+// The caller closes the result, also after an error.
+func (s *session) prepareReplayGroups(all traffic.Traffic, run uint64, arrived *atomic.Int64) (f fleet, _ error) {
+	var groups []*replayedGroup
+	t, first := s.target, 0
+	ends, err := t.ends(s.ctx)
 	if err != nil {
 		return f, err
 	}
-	var groups []*load.ConsumeOptions
-	first := len(t.groups)
-	for _, set := range sets {
-		for _, members := range set.Groups {
-			o := *template
-			o.Topic, o.Leaders, o.From, o.Others = t.topics[set.first], t.leaders[set.first], ends[set.first], map[string]map[int32]int64{}
-			for i := set.first + 1; i < set.first+set.Count; i++ {
-				o.Others[t.topics[i]] = ends[i]
+	for _, set := range all {
+		for _, g := range set.Groups {
+			at := slices.IndexFunc(groups, func(other *replayedGroup) bool { return g.Name != "" && other.Name == g.Name })
+			if at < 0 {
+				at, groups = len(groups), append(groups, &replayedGroup{Group: g})
 			}
-			o.Consumers, o.ReadCommitted = min(members, set.AllPartitions()), set.Transactional()
-			o.AtEnd, o.VisitorCounts, o.Incidents = load.AtEndWait, true, s.incidents
-			groups, t.groups = append(groups, &o), append(t.groups, s.groupName(run, len(groups)))
+			own := groups[at]
+			own.rate += traffic.Traffic{set}.Totals().Rate * g.Percent / 100
+			own.partitions, own.transactional = own.partitions+set.AllPartitions(), own.transactional || set.Transactional()
+			for i := range set.Count {
+				own.topics = append(own.topics, first+i)
+			}
 		}
+		first += set.Count
 	}
+	names := s.newGroups(run, len(groups))
 	join := func(ctx context.Context, i int) (clients, error) {
-		return joinGroups(ctx, groups[i], t.groups[first+i:][:1])
-	}
-	err = t.watchForOutage(s.cmd.Context(), nil, func(ctx context.Context) error { return f.prepare(ctx, len(groups), join) })
-	return f, err
-}
-
-func (set *replayedSet) replayed() (lines []report.Replayed) {
-	for i, r := range set.replays {
-		p, name := set.Producers[i], set.Name
-		if len(set.replays) > 1 {
-			name = fmt.Sprint(name, ", producers ", i+1)
+		g := groups[i]
+		widest := slices.MaxFunc(g.topics, func(a, b int) int { return len(ends[a]) - len(ends[b]) })
+		o := s.consumersOf(widest, s.o.Consume, ends[widest], nil)
+		o.Consumers, o.ReadCommitted, o.Others = min(g.Members, g.partitions), g.transactional, map[string]map[int32]int64{}
+		for _, topic := range g.topics {
+			o.Others[t.topics[topic]] = ends[topic]
 		}
-		lines = append(lines, report.Replayed{
-			Name: name, File: report.Shape{Rate: p.Rate, Size: p.Size.Mean(), Batch: p.Batch.Mean(), Ratio: p.Ratio},
-			Records: r.Records.Load(), Batches: r.Batches.Load(), Plain: r.Plain.Load(), Packed: r.Packed.Load(),
-			Generated: r.GeneratedRecords.Load(), ValueBytes: r.GeneratedBytes.Load(),
-		})
+		delete(o.Others, o.Topic)
+		o.Visit = func(worker int, _ int32, _ int64, value []byte, now int64) error {
+			due := load.ReplayTime(value)
+			if g.Percent < 100 { // its latency would say nothing about the cluster
+				turn := min(float64(g.read.Add(1))/g.rate*1e9, float64(s.window.End-s.window.Start))
+				_ = pace.SleepUntil(s.ctx, s.window.Start+int64(turn)) // the consumer notices an interruption
+				due, now = 0, pace.Now()
+			} else {
+				arrived.Add(1)
+			}
+			if due >= s.window.Start && due <= now {
+				s.consumed.Done(worker, due, due, now, 1, int64(len(value)))
+			} else {
+				s.consumed.Count(now, 1, int64(len(value)))
+			}
+			return nil
+		}
+		return joinGroups(ctx, o, names[i:][:1])
 	}
-	return lines
+	err = t.watchForOutage(s.ctx, nil, func(ctx context.Context) error { return f.prepare(ctx, len(groups), join) })
+	return f, err
 }

@@ -11,8 +11,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/report"
@@ -20,6 +22,7 @@ import (
 
 // shop is recorded traffic of 200 records a second. Its consumers read 280 records a second.
 const shop = `title     A shop
+about     Not seen: acks.
 topics    orders partitions=4 groups=2,1 cleanup.policy=compact
 producers count=2 rate=120 size=0:10,100:80,1000:10 batch=2 codec=lz4 ratio=2 idempotent=true keys=50 key-skew=1 headers=1.5
 topics    payments partitions=2 groups=1
@@ -154,48 +157,60 @@ func TestCapacityOfRecordedTraffic(t *testing.T) {
 	wantNoTopics(t, address)
 }
 
-// limitedProducers is a stepRunner for shop, in which each producer sends at most 60 records a second.
+// limitedProducers is a runner for shop, in which each producer sends at most 60 records a second, and only 8 do.
 type limitedProducers struct{}
 
-func (limitedProducers) describe() searchLoad {
-	return searchLoad{Result: new(report.Result), Start: shopRate, RecordSize: 100, Cores: 1, Producers: 4, MaxProducers: 8}
+func (limitedProducers) ready() outcome { return outcome{Result: new(report.Result), Cores: 1} }
+
+func (limitedProducers) run(w Workload) outcome {
+	asked := w.Scale * shopRate * w.Duration.Seconds()
+	flow := &report.Flow{Records: int64(min(asked, 60*4*min(w.ScaleProducers, 2)*w.Duration.Seconds()))}
+	flow.Latency = latency.Summary{Count: int64(asked), Samples: int64(asked)}
+	return outcome{Result: &report.Result{Produce: flow, MeasuredSeconds: 1}}
 }
 
-func (limitedProducers) run(step *report.Step) (*report.Result, error) {
-	step.Achieved = min(step.Rate, 60*float64(step.Producers))
-	step.Behind = step.Achieved < step.Rate
-	return &report.Result{Produce: acknowledged(), MeasuredSeconds: 1}, nil
-}
-
-func acknowledged() *report.Flow { return &report.Flow{Latency: latency.Summary{Count: 1}} }
+func acknowledged() *report.Flow { return &report.Flow{Records: 1, Latency: latency.Summary{Count: 1}} }
 
 func (limitedProducers) close() {}
 
-// searchWith runs a search of shop with a stepRunner of the test.
-func searchWith(t *testing.T, runner stepRunner, flags ...string) (*report.Result, error) {
+// searchWith runs a search of shop with a runner of the test.
+func searchWith(t *testing.T, runner runner, flags ...string) (*report.Result, error) {
 	t.Helper()
-	o, cmd := new(capacityOptions), new(cobra.Command)
+	o, cmd := &capacityOptions{held: held}, new(cobra.Command)
 	o.register(cmd.Flags())
 	cmd.SetContext(t.Context())
 	cmd.SetErr(io.Discard)
 	err := cmd.ParseFlags(append(flags, "-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms"))
 	err = cmp.Or(err, o.useScenario(writeScenario(t, "shop", shop)))
-	if _, invalid := o.validate(new(check)); err != nil || invalid != nil {
-		t.Fatal(err, invalid)
+	var c check
+	if o.validate(&c); err != nil || c.err() != nil {
+		t.Fatal(err, c.err())
 	}
 	return o.find(cmd, runner, givenFlags(cmd.Flags()))
 }
 
-// rareBatches is a stepRunner that sustains any rate, but in whose steps only a share of the file's records is due.
+// rareBatches is a runner that sustains any rate, but in whose steps only a share of the file's records is due.
 type rareBatches struct {
 	limitedProducers
 	share float64
+	batch int64 // records, if any are acknowledged
 }
 
-func (r rareBatches) run(step *report.Step) (*report.Result, error) {
-	n := int64(r.share * step.Rate)
-	line := report.Replayed{File: report.Shape{Rate: step.Rate, Size: 100}, Generated: n, ValueBytes: 100 * n}
-	return &report.Result{Produce: acknowledged(), MeasuredSeconds: 1, Replay: []report.Replayed{line}}, nil
+func (r rareBatches) run(w Workload) outcome {
+	n := int64(r.share * w.Scale * shopRate)
+	line := report.Replayed{File: report.Shape{Rate: w.Scale * shopRate, Size: 100}, Generated: n, ValueBytes: 100 * n}
+	if r.batch > 0 {
+		line.File.Batch, line.File.Ratio, line.Records, line.Batches, line.Plain, line.Packed = 1, 1, n, n/r.batch, n, n
+	}
+	return outcome{Result: &report.Result{Produce: acknowledged(), MeasuredSeconds: 1, Replay: []report.Replayed{line}}}
+}
+
+func TestCapacityHasNoFactorForOtherBatches(t *testing.T) {
+	t.Parallel()
+	_, err := searchWith(t, rareBatches{share: 1, batch: 2}, "--max-rate", "400")
+	if !strings.Contains(fmt.Sprint(err), "200 % of the file's") {
+		t.Error(err)
+	}
 }
 
 func TestCapacityClaimsOnlyWhatWasSent(t *testing.T) {
@@ -242,7 +257,9 @@ func TestCompareRecordedTraffic(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v\n%s", args, err, out)
 		}
-		for _, want := range []string{"a against b", workload, "generated, of the file's traffic: rate", "Verdicts"} {
+		for _, want := range []string{
+			"a against b", workload, "generated, of the file's traffic: rate", ", commits ", "Verdicts", "shop: Not seen: acks.",
+		} {
 			if !strings.Contains(out, want) {
 				t.Errorf("%q: the output lacks %q:\n%s", args, want, out)
 			}
@@ -330,18 +347,66 @@ func TestNothingDue(t *testing.T) {
 	}
 }
 
-func TestReplayWarnsOfLongTransactions(t *testing.T) {
+// The delay is longer than the time between two requests of a producer, and than that between two of its commits.
+func TestASlowBrokerGetsTheSameRequests(t *testing.T) {
 	t.Parallel()
-	file := writeScenario(t, "long", `title t
-topics long
-producers count=2 rate=20 size=100 transaction=200
-topics short
-producers rate=20 size=100 transaction=200
-topics whole
-producers rate=1 size=100 batch=200 transaction=200
+	file := writeScenario(t, "same", `title t
+topics single partitions=3
+producers rate=100 size=100:90,1KiB:10
+topics a partitions=2 groups=g:2
+producers name=p rate=60 size=100 batch=2 request=2 transaction=8
+topics b partitions=3 groups=g:2
+producers name=p rate=20 size=100 request=2 transaction=8 codec=lz4 ratio=1.2
 `+runLoad)
-	r := measured(t, "run", file, "-b", startForReplay(t), "--warm-up", "0s", "-d", "500ms")
-	if text := strings.Join(r.Warnings, "\n"); !strings.Contains(text, "shorter transactions: those of long end after 15s") {
-		t.Error(text)
+	var lines [2][]report.Replayed
+	var counts [2][2]int
+	for i, delay := range []time.Duration{0, 30 * time.Millisecond} {
+		f := startFront(t)
+		f.delay.Store(int64(delay))
+		if delay > 0 { // this broker also has the older protocol of transactions
+			older := kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+				{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
+			}}
+			if resp, err := older.RequestWith(t.Context(), f.client(t)); err != nil || resp.ErrorCode != 0 {
+				t.Fatal(resp, err)
+			}
+		}
+		r := measured(t, "run", file, "-b", f.address, "--warm-up", "0s", "-d", "1s", "--drain", "5m", "--timeout", "2m")
+		f.mu.Lock()
+		lines[i], counts[i] = r.Replay, [2]int{f.requests[kmsg.Produce], f.requests[kmsg.EndTxn]}
+		f.mu.Unlock()
+		for j := range r.Replay {
+			r.Replay[j].Packed, r.Replay[j].Commits = 0, math.Round(r.Replay[j].Commits*100) // the times in the values differ
+		}
+		shared := strings.Contains(r.Workload, "2 producer(s)") && strings.Contains(r.Workload, "1 group(s)")
+		if single := r.Replay[0]; single.Batches != 100 || !shared {
+			t.Errorf("%+v, %s", single, r.Workload)
+		}
+	}
+	// A request that a busy coordinator refuses is repeated, so there may be more.
+	const requests, commits = 100 + 25, 10
+	for _, n := range counts {
+		if !slices.Equal(lines[0], lines[1]) || n[0] < requests || n[1] < commits || n[1] > commits+1 {
+			t.Errorf("requests and commits %v of\n%+v and\n%+v", counts, lines[0], lines[1])
+		}
+	}
+}
+
+func TestReplayOfBurstsAndASlowGroup(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "B.SCENARIO")
+	text := "title t\nabout Not seen: acks.\ntopics t bursts=10:10,0:90 period=20 segment.bytes=524288 groups=1,1@1\n" +
+		"producers rate=10 size=100\n"
+	if err := os.WriteFile(file, []byte(text+runLoad), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := measured(t, "run", file, "-b", startForReplay(t), "--warm-up", "0s", "-d", "1s")
+	if r.Replay[0].Records != 100 || r.EndToEnd.Count != 100 || r.Consume.Records > 101 {
+		t.Errorf("%+v, %d arrivals, %d records consumed", r.Replay, r.EndToEnd.Count, r.Consume.Records)
+	}
+	for _, want := range []string{"Not seen: acks.", "larger segments", report.UnlikeTheFile} {
+		if !strings.Contains(strings.Join(r.Warnings, "\n"), want) {
+			t.Errorf("%q lacks %q", r.Warnings, want)
+		}
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -11,7 +10,7 @@ import (
 )
 
 func newRunCommand() *cobra.Command {
-	o := new(capacityOptions)
+	o := &capacityOptions{held: held}
 	cmd := &cobra.Command{
 		Use:   "run WORKLOAD.yaml | RECORDED.scenario",
 		Short: "Run recorded traffic, or a workload file of the OpenMessaging benchmark",
@@ -38,7 +37,8 @@ Driver files are not read: give their settings as flags, such as --acks, --linge
 			var c check
 			c.refuse(cmd.Flags(), "the workload has a rate", searchFlags...)
 			o.common.temporaryByDefault()
-			return o.once(cmd, &c)
+			o.validate(&c)
+			return o.common.once(cmd, c)
 		},
 	}
 	o.register(cmd.Flags())
@@ -47,10 +47,7 @@ Driver files are not read: give their settings as flags, such as --acks, --linge
 
 // useFile takes the workload from a file, and reports whether that asks for a search.
 func (o *capacityOptions) useFile(cmd *cobra.Command, file string) (searches bool, _ error) {
-	if w := workerOf(cmd.Context()); w != nil { // the file has become its flags
-		return w.job.Search, nil
-	}
-	if filepath.Ext(file) == scenario.Extension {
+	if scenario.IsFile(file) {
 		return false, o.useScenario(file)
 	}
 	ownRate := cmd.Flags().Changed("rate")
@@ -61,7 +58,7 @@ func (o *capacityOptions) useFile(cmd *cobra.Command, file string) (searches boo
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", errUsage, err)
 	}
-	return o.produce.rate.perSecond == 0 && (w.Search || ownRate), nil
+	return o.produce.rate.PerSecond == 0 && (w.Search || ownRate), nil
 }
 
 // applyFile sets the flags that the file defines and the command line does not.
@@ -80,8 +77,8 @@ func (o *capacityOptions) applyFile(cmd *cobra.Command, file string, w *openmess
 			return fmt.Errorf("%s: %s: %w", file, flag.Field, err)
 		}
 	}
-	if !ownConsumers && o.common.partitions > 0 { // --partitions may be lower than the file's
-		o.consume.consumers = min(o.consume.consumers, o.common.partitions)
+	if !ownConsumers && o.common.Partitions > 0 { // --partitions may be lower than the file's
+		o.consume.consumers = min(o.consume.consumers, o.common.Partitions)
 	}
 	for _, note := range w.NotHonoured {
 		o.common.warnings = append(o.common.warnings, "not honoured: "+note)

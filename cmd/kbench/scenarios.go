@@ -48,11 +48,11 @@ func newScenariosCommand() *cobra.Command {
 }
 
 // isScenarioFile reports whether an argument of kbench compare names a file.
-func isScenarioFile(arg string) bool {
-	return filepath.Ext(arg) == scenario.Extension || isWorkload(arg)
-}
+func isScenarioFile(arg string) bool { return scenario.IsFile(arg) || isWorkload(arg) }
 
-func isWorkload(arg string) bool { return filepath.Ext(arg) == ".yaml" || filepath.Ext(arg) == ".yml" }
+func isWorkload(arg string) bool {
+	return strings.EqualFold(filepath.Ext(arg), ".yaml") || strings.EqualFold(filepath.Ext(arg), ".yml")
+}
 
 // readScenario returns the scenario of a file, of an OpenMessaging workload, or the built-in one of that name.
 func readScenario(arg string) (*scenario.Scenario, error) {

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
 	"kserver/cmd/kbench/integrity"
@@ -19,11 +17,12 @@ import (
 	"kserver/cmd/kbench/internal/pace"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/process"
+	"kserver/internal/machine"
 )
 
-// session is one run of a command, from flags to result.
+// session is one run in this process. One that has not run is also the runner of any number of further ones on its target.
 type session struct {
-	cmd     *cobra.Command
+	ctx     context.Context
 	o       *commonOptions
 	target  *target
 	result  *report.Result
@@ -40,30 +39,27 @@ type session struct {
 // newRun returns a non-zero id that distinguishes this run's records from those of other runs.
 func newRun() uint64 { return rand.Uint64() | 1 }
 
-// begin measures the machine if asked to, and opens the endpoint. The caller closes s.target.
-func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
-	s := &session{cmd: cmd, o: o, incidents: new(load.Incidents), result: &report.Result{
-		Command: cmd.Name(), Version: report.Version(), Started: time.Now().UTC().Truncate(time.Millisecond), Labels: o.labels,
-		Args: os.Args[1:], Settings: settings(cmd), Machine: report.ThisMachine(),
-		Runs: []string{fmt.Sprintf("%016x", newRun())}, Warnings: o.warnings,
+// begin measures the machine if asked to, and opens the endpoint. The caller closes the session.
+func begin(ctx context.Context, o *commonOptions) (*session, error) {
+	s := &session{ctx: ctx, o: o, incidents: new(load.Incidents), result: &report.Result{
+		Version: report.Version(), Started: time.Now().UTC().Truncate(time.Millisecond), Machine: report.ThisMachine(),
+		Runs: []string{fmt.Sprintf("%016x", newRun())},
 	}}
-	if o.brokerPID > 0 {
-		if _, err := process.Read(o.brokerPID); err != nil {
-			return nil, fmt.Errorf("--broker-pid: %w", err)
-		}
+	if err := o.checkBrokerPID(); err != nil {
+		return nil, err
 	}
 	if o.limits {
-		l, err := measureLimits(cmd.Context(), o.limitsDir, o.limitsTime)
+		l, err := measureLimits(ctx, o.limitsDir, o.limitsTime)
 		if err != nil {
 			return nil, err
 		}
 		s.result.Limits = l
 	}
-	t, err := openTarget(cmd.Context(), o)
+	t, err := openTarget(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	t.remoteBrokers, err = o.remote.watchBrokers(cmd.Context())
+	t.remoteBrokers, err = o.remote.watchBrokers(ctx)
 	if err != nil {
 		t.close()
 		return nil, err
@@ -72,36 +68,39 @@ func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
 	if t.fewerReplicas {
 		s.result.Warn("fewer replicas: the recorded topics have more than this cluster's %d broker(s)", t.endpoint.Brokers)
 	}
-	if have := t.endpoint.Replicas; o.replication > 0 && have != o.replication {
+	if have := t.endpoint.Replicas; o.Replication > 0 && have != o.Replication {
 		s.result.Warn("setting not applied: the topic exists with %d replica(s), and --replication-factor is for a new one", have)
 	}
 	return s, nil
 }
 
-// groupName returns the name of the ith consumer group of a run.
-func (s *session) groupName(run uint64, i int) string {
-	prefix := s.o.clientID
-	if w := workerOf(s.cmd.Context()); w != nil {
-		prefix = w.job.GroupPrefix
+// newGroups returns the names of n consumer groups of a run, which the target deletes in the end.
+func (s *session) newGroups(run uint64, n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprintf("%s-%x-%d", s.o.GroupPrefix, run, i))
 	}
-	return fmt.Sprintf("%s-%x-%d", prefix, run, i)
+	s.target.groups = append(s.target.groups, names...)
+	return names
 }
 
-// again returns a session for another run on the same target. s itself must not have run.
-func (s *session) again(o *commonOptions) *session {
-	result := *s.result
-	return &session{cmd: s.cmd, o: o, target: s.target, incidents: new(load.Incidents), result: &result}
+func (s *session) close() { s.target.close() }
+
+func (s *session) ready() outcome {
+	return outcome{Result: s.result, Cores: min(machine.Cores(), cmp.Or(len(s.o.CPUs), machine.Cores()))}
+}
+
+func (s *session) run(w Workload) outcome {
+	o := *s.o
+	o.Workload = w
+	one := &session{ctx: s.ctx, o: &o, target: s.target, incidents: new(load.Incidents), result: new(*s.result)}
+	return one.finish(one.generate())
 }
 
 // newWindow returns the window of a run. With --start-at or --start-together, and in a worker, it first waits for the start.
-func (s *session) newWindow(warmUp, duration time.Duration) (load.Window, error) {
-	if err := s.o.together.await(s.cmd.Context()); err != nil {
+func (s *session) newWindow(warmUp time.Duration) (load.Window, error) {
+	duration := s.o.Duration
+	if err := s.o.awaitOthers(s.ctx, window{warmUp, duration}); err != nil {
 		return load.Window{}, err
-	}
-	if w := workerOf(s.cmd.Context()); w != nil {
-		if err := w.awaitStart(s.cmd.Context(), warmUp, duration); err != nil {
-			return load.Window{}, err
-		}
 	}
 	if s.o.startAt.IsZero() {
 		return load.NewWindow(warmUp, duration), nil
@@ -111,24 +110,13 @@ func (s *session) newWindow(warmUp, duration time.Duration) (load.Window, error)
 		return load.Window{}, fmt.Errorf("this process was ready %s after --start-at; give a later time", report.Duration(late))
 	}
 	s.result.StartAt = s.o.startAt.UTC()
-	return load.WindowAt(start, warmUp, duration), pace.SleepUntil(s.cmd.Context(), start)
-}
-
-// settings returns every flag of the command with its effective value.
-func settings(cmd *cobra.Command) map[string]any {
-	m := make(map[string]any)
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "help" {
-			m[f.Name] = f.Value.String()
-		}
-	})
-	return m
+	return load.WindowAt(start, warmUp, duration), pace.SleepUntil(s.ctx, start)
 }
 
 // measure runs f, which generates the load. Meanwhile it samples the resource usage of broker and
 // client, and shows the progress line that state returns.
 func (s *session) measure(w load.Window, state func(since time.Duration) string, f func(ctx context.Context) error) error {
-	ctx := s.cmd.Context()
+	ctx := s.ctx
 	unpin, err := s.pin()
 	if err != nil {
 		return err
@@ -145,7 +133,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 			s.end = w.End // producers with a rate return after their last record
 		}
 		s.result.Lateness, costErr = lateness(), errors.Join(costs.stop(s.result), remoteCosts(ctx, s.result))
-		if s.o.finalSync {
+		if s.o.FinalSync {
 			costErr = errors.Join(costErr, addFinalSync(s.result.WholeMachine, w, unix.Sync, process.ReadAll))
 		}
 		return err
@@ -181,7 +169,7 @@ func (s *session) pin() (unpin func() error, err error) {
 		flag string
 		pid  int
 		cpus []int
-	}{{"--cpus", os.Getpid(), s.o.cpus}, {"--broker-cpus", s.o.brokerPID, s.o.brokerCPUs}} {
+	}{{"--cpus", os.Getpid(), s.o.CPUs}, {"--broker-cpus", s.o.brokerPID, s.o.brokerCPUs}} {
 		if len(p.cpus) == 0 {
 			continue
 		}
@@ -226,29 +214,21 @@ func (s *session) transactions(m *load.Meter) *report.Transactions {
 	return t
 }
 
-// finish completes the result, prints and writes it, and returns the run's error. err is the error
-// of the load, if any.
-func (s *session) finish(err error) error {
-	if nothing(s.result.Produce) && nothing(s.result.Consume) && err != nil {
-		return err
+// finish completes and judges the result. err is the error of the load, if any.
+func (s *session) finish(err error) outcome {
+	r, out := s.result, s.ready()
+	if nothing(r.Produce) && nothing(r.Consume) && err != nil {
+		return outcome{err: err}
 	}
-	err = s.complete(err)
-	if w := workerOf(s.cmd.Context()); w != nil {
-		w.result = s.result
-		return err
+	out.CPUShare, out.BusyPercent, out.Lateness, out.CPUQuota = r.Client.Cores/float64(out.Cores), r.BusyPercent, r.Lateness, r.CPUQuota
+	if p := r.Produce; p != nil {
+		out.ProducersBehind = p.Failed+p.Unsent > 0 || !held(p.Records, p.Latency)
 	}
-	err = cmp.Or(err, failIfNothingDue(s.result))
-	return errors.Join(err, s.o.write(s.cmd.OutOrStdout(), s.result))
-}
-
-// complete derives the remaining figures, and returns the run's error.
-func (s *session) complete(err error) error {
-	r := s.result
 	r.MeasuredSeconds = max(0, seconds(s.end-s.window.From))
 	r.DivideCosts()
-	err = s.judge(err)
+	out.err = s.judge(err)
 	r.AgainstLimits()
-	return err
+	return out
 }
 
 // nothing reports whether a flow has no figure worth showing.
@@ -291,10 +271,10 @@ func clock(w load.Window) string {
 
 // writeManifest writes the acknowledged ranges to the --manifest file, if that flag is set.
 func (s *session) writeManifest(m *integrity.Manifest) (err error) {
-	if s.o.manifest == "" || m == nil {
+	if s.o.Manifest == "" || m == nil {
 		return nil
 	}
-	f, err := os.Create(s.o.manifest)
+	f, err := os.Create(s.o.Manifest)
 	if err != nil {
 		return fmt.Errorf("write manifest: %w", err)
 	}

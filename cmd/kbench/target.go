@@ -46,17 +46,17 @@ type topicSet struct {
 	names                []string
 	partitions, replicas int
 	config               map[string]string
-	// atMost lowers replicas to the number of brokers.
-	atMost bool
 }
 
 // topicSets returns the topics of recorded traffic, or else those of the flags.
-func (o *commonOptions) topicSets() []topicSet {
-	if len(o.sets) > 0 {
-		return o.sets
+func (w *Workload) topicSets() (sets []topicSet) {
+	if w.Traffic == nil {
+		return []topicSet{{scenario.TopicNames(w.Topic, w.Topics), w.Partitions, w.Replication, w.TopicConfig}}
 	}
-	names := scenario.TopicNames(o.topic, o.topics)
-	return []topicSet{{names: names, partitions: o.partitions, replicas: o.replication, config: o.topicConfig}}
+	for i, t := range w.Traffic {
+		sets = append(sets, topicSet{scenario.TopicNames(fmt.Sprint(w.Topic, "-", i), t.Count), t.Partitions, cmp.Or(t.Replicas, -1), t.Config})
+	}
+	return sets
 }
 
 // openTarget connects, creates the topics that are absent and checks the others, and waits until all partitions have leaders.
@@ -79,28 +79,30 @@ func openTarget(ctx context.Context, o *commonOptions) (*target, error) {
 }
 
 func (t *target) open(ctx context.Context, o *commonOptions) error {
-	t.endpoint = report.Endpoint{Bootstrap: o.Bootstrap, Topic: o.topic}
+	t.endpoint = report.Endpoint{Bootstrap: o.Bootstrap, Topic: o.Topic}
 	if err := t.describe(ctx, &t.endpoint); err != nil {
 		return fmt.Errorf("connect to %s: %w", o.Where(), err)
 	}
+	if id := t.endpoint.ClusterID; o.wantCluster != "" && id != o.wantCluster { // through localhost, or a file of this host
+		return fmt.Errorf("from there, the same address leads to the cluster %s instead of %s", id, o.wantCluster)
+	}
 	for _, set := range o.topicSets() {
-		if set.atMost && set.replicas > t.endpoint.Brokers {
+		if o.Traffic != nil && !o.ExactReplicas && set.replicas > t.endpoint.Brokers {
 			set.replicas, t.fewerReplicas = t.endpoint.Brokers, true
 		}
 		for names := range slices.Chunk(set.names, max(1, partitionsAtOnce/max(set.partitions, 1))) {
-			if err := t.create(ctx, set, names, o.temporary); err != nil {
-				return fmt.Errorf("topic %s: %w", o.topic, client.Cause(err))
+			if err := t.create(ctx, set, names, o.Temporary); err != nil {
+				return fmt.Errorf("topic %s: %w", o.Topic, client.Cause(err))
 			}
 		}
 	}
 	if err := t.awaitLeaders(ctx); err != nil {
-		return fmt.Errorf("find the leaders of topic %s: %w", o.topic, err)
+		return fmt.Errorf("find the leaders of topic %s: %w", o.Topic, err)
 	}
 	leaders := t.leaders
 	for _, set := range o.topicSets() {
 		for i, name := range set.names {
-			wanted := len(o.sets) > 0 || (o.flags.Changed("partitions") && o.partitions > 0)
-			if have := len(leaders[i]); wanted && have != set.partitions {
+			if have := len(leaders[i]); o.ExactPartitions && set.partitions > 0 && have != set.partitions {
 				return fmt.Errorf("topic %s exists with %d partitions, not %d; leave out --partitions, or give another --topic",
 					name, have, set.partitions)
 			}
@@ -159,7 +161,7 @@ func (t *target) readConfigs(ctx context.Context, o *commonOptions) error {
 	for _, name := range t.topics {
 		r, missing := resources.On(name, nil)
 		if err := cmp.Or(err, missing, r.Err); err != nil {
-			if len(o.topicConfig) == 0 || slices.Contains(t.temporary, name) {
+			if len(o.TopicConfig) == 0 || slices.Contains(t.temporary, name) {
 				continue // the durability stays unknown
 			}
 			return fmt.Errorf("describe the configuration of topic %s: %w", name, err)
@@ -170,7 +172,7 @@ func (t *target) readConfigs(ctx context.Context, o *commonOptions) error {
 				values[c.Key] = *c.Value
 			}
 		}
-		if err := differing(values, o.topicConfig); err != nil && !slices.Contains(t.temporary, name) {
+		if err := differing(values, o.TopicConfig); err != nil && !slices.Contains(t.temporary, name) {
 			return fmt.Errorf("topic %s: %w", name, err)
 		}
 		if name == t.topics[0] {
@@ -258,11 +260,6 @@ func (t *target) findLeaders(ctx context.Context) (all []map[int32]string, _ err
 	}
 	t.endpoint.Replicas = md.Topics[t.topics[0]].Partitions.NumReplicas()
 	return all, nil
-}
-
-// starts returns the first offset of every partition, for each topic.
-func (t *target) starts(ctx context.Context) ([]map[int32]int64, error) {
-	return t.offsets(ctx, t.admin.ListStartOffsets)
 }
 
 // ends returns the next offset of every partition, for each topic.

@@ -36,7 +36,7 @@ func (m *meeting) Set(text string) (err error) {
 }
 
 // await leaves a file in the directory, and waits until all processes have done so. If one fails, the comparison interrupts the others.
-func (m *meeting) await(ctx context.Context) error {
+func (m *meeting) await(ctx context.Context, _ window) error {
 	if m.count == 0 {
 		return nil
 	}

@@ -3,9 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,31 +19,53 @@ import (
 
 // A worker is the process that --hosts or --remote-broker starts on another host. The messages, from the crew (>) and to it (<):
 //
-//	a run      > Job  < Window  > Window  < Result
-//	a search   > Job  < Load, then for each step:  > Step  < Window  > Window  < Step, Result
-//	a broker   > Job  < (empty), then for each run:  > Window  > (empty)  < Result
+//	a load     > Job  < outcome, then for each run:  > Workload  < Window  > Window  < outcome
+//	a broker   > Job  < (empty), then for each run:  > Window  > (empty)  < outcome
 //
 // A worker sends Window when it is ready, and starts when that comes back. So the clocks of the hosts need not agree.
-// A message with an Error is its last. It stops and cleans up when its input ends.
+// It stops and cleans up when its input ends.
 type message struct {
-	Job    *job           `json:"job,omitempty"`
-	Load   *searchLoad    `json:"load,omitempty"`
-	Step   *report.Step   `json:"step,omitempty"`
-	Window *window        `json:"window,omitempty"`
-	Result *report.Result `json:"result,omitempty"`
-	Error  string         `json:"error,omitempty"`
+	Job      *job      `json:"job,omitempty"`
+	Workload *Workload `json:",omitempty"`
+	Window   *window   `json:",omitempty"`
+	outcome
+	Failure *failure `json:",omitempty"`
+	// Error is read by every release, so it reports a different one.
+	Error string `json:"error,omitempty"`
+}
+
+// failure is an error of another process.
+type failure struct {
+	Text string
+	Kind int // in failureKinds
+}
+
+// failureKinds holds the errors that keep their identity, from the mildest on. nil stands for all others.
+var failureKinds = []error{errBehind, errStalled, nil, errUsage, errIntegrity}
+
+func (f *failure) Error() string { return f.Text }
+func (f *failure) Unwrap() error { return failureKinds[min(uint(f.Kind), uint(len(failureKinds)-1))] }
+
+func (w *worker) reply(out outcome) {
+	m := message{outcome: out}
+	if out.err != nil {
+		kind := slices.IndexFunc(failureKinds, func(kind error) bool { return errors.Is(out.err, kind) })
+		if kind < 0 {
+			kind = slices.Index(failureKinds, nil)
+		}
+		m.Failure = &failure{out.err.Error(), kind}
+	}
+	w.Send(m)
 }
 
 type job struct {
-	Version   string   `json:"version"`
-	Args      []string `json:"args,omitempty"` // of a kbench command
-	Search    bool     `json:"search,omitempty"`
-	BrokerPID int      `json:"broker_pid,omitempty"`
+	Version    string `json:"version"`
+	BrokerPID  int
+	Workload   Workload // decides the topics
+	Connection []string // flags
 	// Environ has the crew's values of connectionVariables, and Cluster the id of the cluster that the crew has found with them.
-	Environ map[string]string `json:"environ,omitempty"`
-	Cluster string            `json:"cluster,omitempty"`
-	// GroupPrefix begins the names of the worker's consumer groups, so that the crew can delete them if the worker is lost.
-	GroupPrefix string `json:"group_prefix,omitempty"`
+	Environ map[string]string
+	Cluster string
 }
 
 var connectionVariables = []string{
@@ -59,19 +80,7 @@ func (w *window) fromNow() load.Window { return load.NewWindow(w.WarmUp, w.Durat
 // silenceTimeout is how long a worker and its crew wait for a sign of the other.
 const silenceTimeout = 15 * time.Second
 
-type worker struct {
-	*remote.Conn[message]
-	job    *job
-	result *report.Result // of a run
-}
-
-type workerKey struct{}
-
-// workerOf returns the worker that runs a command, or nil.
-func workerOf(ctx context.Context) *worker {
-	w, _ := ctx.Value(workerKey{}).(*worker)
-	return w
-}
+type worker struct{ *remote.Conn[message] }
 
 func newWorkerCommand() *cobra.Command {
 	return &cobra.Command{
@@ -84,10 +93,8 @@ func newWorkerCommand() *cobra.Command {
 			ctx, stop := context.WithCancel(cmd.Context())
 			defer stop()
 			context.AfterFunc(w.Ended(), stop)
-			if err := w.serve(ctx); err != nil && w.result == nil {
-				w.Send(message{Error: err.Error()})
-			} else if w.result != nil {
-				w.Send(message{Result: w.result})
+			if err := w.serve(ctx); err != nil {
+				w.reply(outcome{err: err})
 			}
 			return nil
 		},
@@ -96,62 +103,51 @@ func newWorkerCommand() *cobra.Command {
 
 func (w *worker) serve(ctx context.Context) error {
 	first, err := w.Receive(ctx)
-	w.job = first.Job
+	j := first.Job
 	switch {
 	case err != nil:
 		return err
-	case w.job == nil || w.job.Version != version.Number:
-		return fmt.Errorf("it has kbench %s, and all hosts need the same release", version.Number)
-	case w.job.BrokerPID > 0:
-		return w.watchBroker(ctx)
+	case j == nil || j.Version != version.Number:
+		w.Send(message{Error: "it has kbench " + version.Number + ", and all hosts need the same release"})
+		return nil
+	case j.BrokerPID > 0:
+		return w.watchBroker(ctx, j.BrokerPID)
 	}
 	for _, name := range connectionVariables { // the host's own could select another cluster
-		if err := os.Setenv(name, w.job.Environ[name]); err != nil {
+		if err := os.Setenv(name, j.Environ[name]); err != nil {
 			return err
 		}
 	}
-	root := newRootCommand()
-	root.SetOut(io.Discard)
-	root.SetErr(io.Discard)
-	root.SetArgs(w.job.Args)
-	return root.ExecuteContext(context.WithValue(ctx, workerKey{}, w))
-}
-
-// checkCluster fails if an address such as localhost, or a file of this host, leads to another cluster than the crew's.
-func (w *worker) checkCluster(ctx context.Context, c *connection) error {
-	md, err := c.admin.BrokerMetadata(ctx)
-	if err == nil && md.Cluster != w.job.Cluster {
-		err = fmt.Errorf("from there, the same address leads to the cluster %s instead of %s", md.Cluster, w.job.Cluster)
+	o, err := parseConnection(j.Connection)
+	if err != nil {
+		return err
 	}
-	return err
+	o.Workload, o.wantCluster, o.awaitOthers = j.Workload, j.Cluster, w.awaitOthers
+	s, err := begin(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	for out := s.ready(); ; {
+		w.reply(out)
+		m, err := w.Receive(ctx)
+		if err != nil || m.Workload == nil {
+			return err
+		}
+		out = s.run(*m.Workload)
+	}
 }
 
-// awaitStart waits until all workers are ready.
-func (w *worker) awaitStart(ctx context.Context, warmUp, duration time.Duration) error {
-	w.Send(message{Window: &window{warmUp, duration}})
+// awaitOthers waits until all workers are ready.
+func (w *worker) awaitOthers(ctx context.Context, next window) error {
+	w.Send(message{Window: &next})
 	_, err := w.Receive(ctx)
 	return err
 }
 
-// serveSteps runs the steps of the crew's search.
-func (w *worker) serveSteps(ctx context.Context, runner stepRunner) error {
-	w.Send(message{Load: new(runner.describe())})
-	for {
-		m, err := w.Receive(ctx)
-		if err != nil || m.Step == nil {
-			return errors.Join(err, errInterrupted)
-		}
-		m.Result, err = runner.run(m.Step)
-		if err != nil {
-			return err
-		}
-		w.Send(m)
-	}
-}
-
 // watchBroker measures the costs of a process on this host, in each window that the crew sends.
-func (w *worker) watchBroker(ctx context.Context) error {
-	if _, err := process.Read(w.job.BrokerPID); err != nil {
+func (w *worker) watchBroker(ctx context.Context, pid int) error {
+	if _, err := process.Read(pid); err != nil {
 		return err
 	}
 	w.Send(message{})
@@ -160,11 +156,11 @@ func (w *worker) watchBroker(ctx context.Context) error {
 		if err != nil || m.Window == nil {
 			return errors.Join(err, errInterrupted)
 		}
-		costs, result := startCosts(w.job.BrokerPID, false, m.Window.fromNow()), new(report.Result)
+		costs, result := startCosts(pid, false, m.Window.fromNow()), new(report.Result)
 		_, err = w.Receive(ctx)
 		if err = errors.Join(err, costs.stop(result)); err != nil {
 			return err
 		}
-		w.Send(message{Result: result})
+		w.reply(outcome{Result: result})
 	}
 }

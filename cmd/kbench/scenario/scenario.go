@@ -164,6 +164,11 @@ func (s *Scenario) Replays(c Command) bool {
 	return len(s.Traffic) > 0 && (c.Name() == "e2e" || c.Name() == "capacity")
 }
 
+// Gaps returns the lines of About in which a recording says what it lacks.
+func (s *Scenario) Gaps() []string {
+	return slices.DeleteFunc(slices.Clone(s.About), func(line string) bool { return len(s.Traffic) == 0 || !strings.HasPrefix(line, "Not ") })
+}
+
 // WithoutTargets returns a copy of the scenario without targets, which are specific to its author's
 // system.
 func (s *Scenario) WithoutTargets() *Scenario {
@@ -178,17 +183,19 @@ func (s *Scenario) WithoutTargets() *Scenario {
 	return &w
 }
 
+// IsFile reports whether a name has the Extension, in any case.
+func IsFile(name string) bool { return strings.EqualFold(filepath.Ext(name), Extension) }
+
 // Read reads the named file.
 func Read(file string) (*Scenario, error) {
-	name, ok := strings.CutSuffix(filepath.Base(file), Extension)
-	if !ok {
+	if !IsFile(file) {
 		return nil, fmt.Errorf("%s: %w", file, ErrExtension)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	s, err := Parse(name, string(text))
+	s, err := Parse(strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)), string(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"kserver/internal/size"
 )
 
 // Distribution holds values with their frequencies, in any unit. Its text is VALUE, or VALUE:PERCENT,VALUE:PERCENT,...
@@ -97,14 +99,17 @@ func (d Distribution) String() string {
 	return strings.Join(buckets, ",")
 }
 
-func parseDistribution(text string) (d Distribution, _ error) {
+func parseDistribution(text string, parseValue func(string) (float64, error)) (d Distribution, _ error) {
 	const maxBuckets = 100
 	for bucket := range strings.SplitSeq(text, ",") {
 		valueText, weightText, weighted := strings.Cut(bucket, ":")
+		if !weighted && bucket != text { // such as 1,024
+			return nil, size.ErrComma
+		}
 		if !weighted {
 			weightText = "100"
 		}
-		value, err := parseNumber(valueText)
+		value, err := parseValue(valueText)
 		weight, weightErr := parseNumber(weightText)
 		if err != nil || weightErr != nil || weight == 0 || len(d) == maxBuckets {
 			return nil, errors.New("give a number, or up to 100 with their percentages, such as 100:90,5000:10")
@@ -129,4 +134,47 @@ func parseNumber(text string) (float64, error) {
 		return 0, errors.New("give a number from 0 to 1e12")
 	}
 	return v, nil
+}
+
+func parseSize(text string) (float64, error) {
+	if n, err := parseNumber(text); err == nil { // a mean may have decimals
+		return n, nil
+	}
+	n, err := size.Parse(text)
+	return float64(n), err
+}
+
+// Rate is a rate in records per second (5000, 5000/s), or in bytes per second (10MB/s). Flags and files both use it.
+type Rate struct {
+	PerSecond float64
+	Bytes     bool
+}
+
+// MaxRate bounds a rate in records per second, so that the schedule's arithmetic is exact.
+const MaxRate = 1e10
+
+// Set reads a rate.
+func (r *Rate) Set(s string) error {
+	s = strings.TrimSuffix(strings.TrimSpace(s), "/s")
+	switch n, err := size.Parse(s); {
+	case errors.Is(err, size.ErrComma):
+		return err
+	case err == nil && strings.HasSuffix(s, "B") && n > 0: // "Mb" would mean bits
+		*r = Rate{float64(n), true}
+		return nil
+	}
+	n, err := strconv.ParseFloat(s, 64)
+	if err != nil || !(n <= MaxRate) {
+		return errors.New("give records per second, such as 5000, or bytes per second, such as 10MB/s")
+	}
+	*r = Rate{PerSecond: n}
+	return nil
+}
+
+// Records returns the rate in records per second, for values of that size.
+func (r *Rate) Records(size float64) float64 {
+	if r.Bytes {
+		return min(r.PerSecond/max(size, 1), MaxRate)
+	}
+	return r.PerSecond
 }

@@ -1,10 +1,12 @@
 package traffic
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,10 +21,13 @@ const Syntax = `Recorded traffic is described by lines of FIELD=VALUE. The comma
     count=1 partitions=1   the number of topics, and the partitions of each
     replicas=0             the replication factor; 0 is the cluster's default
     skew=LIST              the relative rates of the partitions, if they differ
-    groups=3,1             the members of each consumer group; each group reads all these topics
+    bursts=LIST period=N   the relative rates that follow each other in every N seconds, if they differ
+    groups=3,a:1,2@40      the members of each consumer group; each group reads all these topics. The group a also reads the
+                           other topics that name it. The last group reads only 40 % of the records, and falls behind
     KEY=VALUE              a setting of the topics, such as cleanup.policy=compact
   producers FIELD...       producers of the preceding topics; may be repeated
     count=1 rate=N         their number, and the records per second of all together
+    name=NAME              lines with the same name are the same producers, whose requests and transactions span those lines
     size=LIST batch=LIST   the bytes of a value, where 0 is a tombstone, and the records of a batch
     request=1              the batches that a producer sends at once, each to another partition
     codec=none ratio=1     the compression, and the bytes before it for each byte after it
@@ -33,7 +38,7 @@ const Syntax = `Recorded traffic is described by lines of FIELD=VALUE. The comma
     headers=0 header-size=32
                            the headers of a record, and the bytes of one with its name
 
-A LIST is a number, or numbers with their percentages: size=100:90,5000:10.`
+A LIST is a number, or numbers with their percentages: size=100:90,5KiB:10. Sizes and rates take the units of the flags.`
 
 // The first words of the lines.
 const (
@@ -43,14 +48,15 @@ const (
 
 // Bounds of a description. They catch mistakes, and limit what the generator of one batch allocates.
 const (
-	MaxPartitions = 100_000
-	maxClients    = 100_000
-	maxValueBytes = 64 << 20
-	maxBatch      = 1_000_000
-	maxBatchBytes = 1 << 30
-	maxRequest    = 10_000_000 // records
-	maxKeyBytes   = 1 << 20
-	maxHeaders    = 1000
+	MaxPartitions        = 100_000
+	MaxClients           = 100_000
+	maxValueBytes        = 64 << 20
+	maxBatch             = 1_000_000
+	maxBatchBytes        = 1 << 30
+	maxRequest           = 10_000_000 // records
+	maxKeyBytes          = 1 << 20
+	maxHeaders           = 1000
+	minPeriod, maxPeriod = 0.01, 86400
 )
 
 // field is a named value of a line. value is a pointer.
@@ -67,14 +73,17 @@ func NewProducers() *Producers {
 }
 
 func (t *Topics) fields() []field {
-	return []field{{"count", &t.Count}, {"partitions", &t.Partitions}, {"replicas", &t.Replicas}, {"skew", &t.Skew}, {"groups", &t.Groups}}
+	return []field{
+		{"count", &t.Count}, {"partitions", &t.Partitions}, {"replicas", &t.Replicas}, {"skew", &t.Skew}, {"bursts", &t.Bursts},
+		{"period", &t.Period}, {"groups", &t.Groups},
+	}
 }
 
 func (p *Producers) fields() []field {
 	return []field{
 		{"count", &p.Count}, {"rate", &p.Rate}, {"size", &p.Size}, {"batch", &p.Batch}, {"request", &p.Request}, {"codec", &p.Codec},
 		{"ratio", &p.Ratio}, {"acks", &p.Acks}, {"idempotent", &p.Idempotent}, {"transaction", &p.Transaction}, {"keys", &p.Keys},
-		{"key-size", &p.KeySize}, {"key-skew", &p.KeySkew}, {"headers", &p.Headers}, {"header-size", &p.HeaderSize},
+		{"key-size", &p.KeySize}, {"key-skew", &p.KeySkew}, {"headers", &p.Headers}, {"header-size", &p.HeaderSize}, {"name", &p.Name},
 	}
 }
 
@@ -82,29 +91,57 @@ func (f field) String() string {
 	switch v := f.value.(type) {
 	case *float64:
 		return number(*v)
-	case *[]int:
+	case *[]Group:
 		return strings.ReplaceAll(strings.Trim(fmt.Sprint(*v), "[]"), " ", ",")
 	}
 	return fmt.Sprint(reflect.ValueOf(f.value).Elem())
 }
 
+func (g Group) String() string {
+	return strings.TrimSuffix(strings.TrimPrefix(fmt.Sprint(g.Name, ":", g.Members, "@", number(g.Percent)), ":"), "@100")
+}
+
+// groupText has no leading zero, so that 1,024 is not two groups.
+var groupText = regexp.MustCompile(`^(?:([\w.-]+):)?([1-9]\d{0,4}|100000)(?:@(100|[1-9]\d?))?$`)
+
+func parseGroups(text string) (groups []Group, _ error) {
+	for item := range strings.SplitSeq(text, ",") {
+		m := groupText.FindStringSubmatch(item)
+		if m == nil || (m[1] != "" && slices.ContainsFunc(groups, func(g Group) bool { return g.Name == m[1] })) {
+			return nil, fmt.Errorf("a group must have 1 to %d members, and be given once, as [NAME:]MEMBERS[@PERCENT]", MaxClients)
+		}
+		members, _ := strconv.Atoi(m[2]) // both have only digits
+		percent, _ := strconv.Atoi(cmp.Or(m[3], "100"))
+		groups = append(groups, Group{m[1], members, float64(percent)})
+	}
+	return groups, nil
+}
+
 func (f field) set(text string) (err error) {
+	parse := parseNumber
+	if strings.HasSuffix(f.name, "size") {
+		parse = parseSize
+	}
 	switch v := f.value.(type) {
 	case *string:
 		*v = text
 	case *bool:
 		*v, err = strconv.ParseBool(text)
 	case *float64:
-		*v, err = parseNumber(text)
+		*v, err = parse(text)
+	case *Rate:
+		err = v.Set(text)
 	case *Distribution:
-		*v, err = parseDistribution(text)
+		*v, err = parseDistribution(text, parse)
 	case *int:
-		*v, err = strconv.Atoi(text)
-	case *[]int:
-		for item := range strings.SplitSeq(text, ",") {
-			n, itemErr := strconv.Atoi(item)
-			*v, err = append(*v, n), errors.Join(err, itemErr)
+		var n float64
+		n, err = parse(text)
+		*v = int(n)
+		if float64(*v) != n {
+			return errors.New("invalid value")
 		}
+	case *[]Group:
+		*v, err = parseGroups(text)
 	}
 	if errors.As(err, new(*strconv.NumError)) {
 		return errors.New("invalid value")
@@ -152,17 +189,19 @@ func (all *Traffic) Add(words []string) error {
 		if err := setFields(t.fields(), words[2:], t.Config); err != nil {
 			return err
 		}
-		return t.check(all.Totals())
+		return cmp.Or(t.check(all.Totals()), all.checkNames())
 	case words[0] == ProducersLine && len(*all) > 0:
 		t, p := (*all)[len(*all)-1], NewProducers()
-		if err := setFields(p.fields(), words[1:], nil); err != nil {
+		var rate Rate // in bytes, it depends on the size
+		if err := setFields(append([]field{{"rate", &rate}}, p.fields()...), words[1:], nil); err != nil {
 			return err
 		}
+		p.Rate = rate.Records(p.Size.Mean())
 		if t.Compacted() && p.Keys == 0 {
 			return errors.New("the producers of compacted topics need keys")
 		}
 		t.Producers = append(t.Producers, p)
-		return p.check()
+		return cmp.Or(p.check(), all.checkNames())
 	}
 	return errors.New("topics need a name, and producers must follow topics")
 }
@@ -198,10 +237,31 @@ func (t *Topics) check(sum Totals) error {
 		return errors.New("replicas is out of range")
 	case len(t.Skew) > 0 && t.Skew.Max() == 0:
 		return errors.New("skew needs a value above 0")
-	case slices.ContainsFunc(t.Groups, func(members int) bool { return members < 1 || members > maxClients }):
-		return fmt.Errorf("a group must have 1 to %d members", maxClients)
+	case (t.Bursts.Max() > 0) != (t.Period >= minPeriod) || (len(t.Bursts) > 0) != (t.Period > 0) || t.Period > maxPeriod:
+		return fmt.Errorf("bursts need a value above 0, and go together with a period of %v to %v seconds", minPeriod, maxPeriod)
 	}
 	return nil
+}
+
+// checkNames fails if two lines disagree about the clients that they share.
+func (all Traffic) checkNames() (err error) {
+	seen := map[string]string{}
+	check := func(kind, name, fields, values string) {
+		if first, known := seen[kind+name]; name != "" && known && first != values {
+			err = fmt.Errorf("all lines of the %s %s must have the same %s", kind, name, fields)
+		}
+		seen[kind+name] = values
+	}
+	for _, t := range all {
+		for _, g := range t.Groups {
+			check("group", g.Name, "members and percentage", g.String())
+		}
+		for _, p := range t.Producers {
+			check("producers", p.Name, "count, request, acks, idempotent and transaction",
+				fmt.Sprint(p.Count, p.Request, p.Acks, p.Idempotent, p.Transaction))
+		}
+	}
+	return err
 }
 
 func (p *Producers) check() error {
@@ -210,9 +270,9 @@ func (p *Producers) check() error {
 	switch {
 	case err != nil:
 		return err
-	case p.Count < 1 || p.Count > maxClients:
-		return fmt.Errorf("count must be 1 to %d", maxClients)
-	case p.Rate == 0 || len(p.Size) == 0:
+	case p.Count < 1 || p.Count > MaxClients:
+		return fmt.Errorf("count must be 1 to %d", MaxClients)
+	case p.Rate <= 0 || len(p.Size) == 0:
 		return errors.New("producers need a rate above 0, and a size")
 	case p.Size.Max() > maxValueBytes || p.Batch.Max() > maxBatch || p.Batch.Max()*recordBytes > maxBatchBytes:
 		return fmt.Errorf("a value may have %d bytes, and a batch %d records or %d bytes", maxValueBytes, maxBatch, maxBatchBytes)

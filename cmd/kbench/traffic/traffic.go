@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Traffic lists sets of topics.
@@ -21,14 +22,25 @@ type Topics struct {
 	Replicas          int    // 0 is the cluster's default
 	// Skew holds the rates of the partitions, in any unit. Without it they are equal.
 	Skew Distribution
-	// Groups holds the number of members of each consumer group. Each group reads all the topics.
-	Groups    []int
+	// Bursts holds the rates that follow each other in every Period of seconds, in any unit. Without it the rate is steady.
+	Bursts    Distribution
+	Period    float64
+	Groups    []Group
 	Config    map[string]string
 	Producers []*Producers
 }
 
+// Group is a consumer group that reads all topics of a set, and those of the other sets that have its Name, unless that is empty.
+type Group struct {
+	Name    string
+	Members int
+	Percent float64 // of the records, which it reads; below 100 it falls behind
+}
+
 // Producers are the producers of a set of topics that have the same codec and guarantee.
 type Producers struct {
+	// Lines with the same Name, unless that is empty, are the same producers. Their requests and transactions span the lines.
+	Name  string
 	Count int
 	Rate  float64 // records per second, of all together
 	// Size holds the bytes of a value, where 0 is a tombstone, and Batch the records of a batch.
@@ -56,7 +68,7 @@ func (t *Topics) AllPartitions() int { return t.Count * t.Partitions }
 func (t *Topics) MaxMessageBytes() int {
 	limit := 1048588 // Kafka's default
 	for _, p := range t.Producers {
-		limit = max(limit, p.BatchBytes()+p.BatchBytes()/32) // a batch can grow when the broker compresses it
+		limit = max(limit, p.batchBytes()+p.batchBytes()/32) // a batch can grow when the broker compresses it
 	}
 	return limit
 }
@@ -64,9 +76,8 @@ func (t *Topics) MaxMessageBytes() int {
 // Compacted reports whether the topics are compacted, and so refuse records without a key.
 func (t *Topics) Compacted() bool { return strings.Contains(t.Config["cleanup.policy"], "compact") }
 
-// BatchBytes returns the producers' limit of a batch before compression. Their largest batch fits, unless no request could hold it.
-// A client joins the batches that wait for a slow cluster up to this limit.
-func (p *Producers) BatchBytes() int {
+// batchBytes returns a size in which the producers' largest batch fits before compression, unless no request could hold it.
+func (p *Producers) batchBytes() int {
 	const usual, most = 1_000_000, 96 << 20 // Kafka accepts requests of 100 MiB
 	const batchOverhead, recordOverhead, headerOverhead = 1024, 16, 8
 	besideValue := float64(recordOverhead+p.KeySize) + math.Ceil(p.Headers)*float64(headerOverhead+p.HeaderSize)
@@ -79,6 +90,35 @@ func (t *Topics) Transactional() bool {
 	return slices.ContainsFunc(t.Producers, func(p *Producers) bool { return p.Transaction > 0 })
 }
 
+// When returns the second at which the topics get the record that a steady rate would bring at another. Bursts begin at second 0.
+func (t *Topics) When(steady float64) float64 {
+	if len(t.Bursts) == 0 || steady <= 0 {
+		return steady
+	}
+	periods, left := math.Modf(steady / t.Period)
+	total, mean := t.Bursts.total(), t.Bursts.Mean()
+	for _, b := range t.Bursts {
+		length, speed := b.Weight/total, b.Value/mean
+		if left < length*speed {
+			return t.Period * (periods + left/speed)
+		}
+		periods, left = periods+length, left-length*speed
+	}
+	return t.Period * periods
+}
+
+// WholePeriods rounds a duration up to a multiple of the longest period of bursts, so that it has the mean rates.
+func (all Traffic) WholePeriods(d time.Duration) time.Duration {
+	longest := 0.0
+	for _, t := range all {
+		longest = max(longest, t.Period)
+	}
+	if longest == 0 {
+		return d
+	}
+	return time.Duration(math.Ceil(d.Seconds()/longest) * longest * float64(time.Second)).Round(time.Millisecond)
+}
+
 // Totals holds the sums of a Traffic.
 type Totals struct {
 	Topics, Partitions, Producers, Groups, Members int
@@ -88,14 +128,22 @@ type Totals struct {
 
 // Totals returns the sums.
 func (all Traffic) Totals() (sum Totals) {
+	groups, producers := map[string]bool{}, map[string]bool{} // the names that are counted
 	for _, t := range all {
-		sum.Topics, sum.Partitions, sum.Groups = sum.Topics+t.Count, sum.Partitions+t.AllPartitions(), sum.Groups+len(t.Groups)
-		for _, members := range t.Groups {
-			sum.Members += members
+		sum.Topics, sum.Partitions = sum.Topics+t.Count, sum.Partitions+t.AllPartitions()
+		copies := 0.0
+		for _, g := range t.Groups {
+			if !groups[g.Name] {
+				sum.Groups, sum.Members = sum.Groups+1, sum.Members+g.Members
+			}
+			groups[g.Name], copies = g.Name != "", copies+g.Percent/100
 		}
 		for _, p := range t.Producers {
-			sum.Producers, sum.Rate = sum.Producers+p.Count, sum.Rate+p.Rate
-			sum.Consumed, sum.Bytes = sum.Consumed+p.Rate*float64(len(t.Groups)), sum.Bytes+p.Rate*p.Size.Mean()
+			if !producers[p.Name] {
+				sum.Producers += p.Count
+			}
+			producers[p.Name], sum.Rate = p.Name != "", sum.Rate+p.Rate
+			sum.Consumed, sum.Bytes = sum.Consumed+p.Rate*copies, sum.Bytes+p.Rate*p.Size.Mean()
 		}
 	}
 	return sum
@@ -126,7 +174,7 @@ func (t *Topics) scale(rate, producers, members float64) {
 		p.Rate, p.Count = p.Rate*rate, max(1, int(float64(p.Count)*producers+rounding))
 	}
 	for i := range t.Groups {
-		t.Groups[i] = max(1, int(float64(t.Groups[i])*members+rounding))
+		t.Groups[i].Members = max(1, int(float64(t.Groups[i].Members)*members+rounding))
 	}
 }
 
@@ -152,8 +200,8 @@ func (all Traffic) Divide(n int) []Traffic {
 				p.Rate, p.Count = p.Rate*fraction, max(1, Share(whole.Producers[j].Count, i, min(n, items)))
 				p.Keys = min(p.Keys, max(1, int(float64(p.Keys)*fraction)))
 			}
-			for j, members := range t.Groups {
-				t.Groups[j] = max(1, Share(members, i, min(n, items)))
+			for j, g := range t.Groups {
+				t.Groups[j].Members = max(1, Share(g.Members, i, min(n, items)))
 			}
 			parts[(next+i)%n] = append(parts[(next+i)%n], t)
 		}

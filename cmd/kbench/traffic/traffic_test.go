@@ -32,7 +32,8 @@ func randomTraffic(rng *rand.Rand) (all Traffic) {
 		t := &Topics{Name: fmt.Sprint("t", i), Count: count(count(9)), Partitions: count(count(9)), Replicas: rng.IntN(4)}
 		t.Config = map[string]string{}
 		for range rng.IntN(3) {
-			t.Groups, t.Skew, t.Config["cleanup.policy"] = append(t.Groups, count(20)), list(), "compact,delete"
+			t.Groups, t.Skew, t.Config["cleanup.policy"] = append(t.Groups, Group{"", count(20), float64(count(100))}), list(), "compact,delete"
+			t.Bursts, t.Period = list(), number()
 		}
 		for range rng.IntN(3) {
 			p := NewProducers()
@@ -79,22 +80,31 @@ func TestBadText(t *testing.T) {
 		"topics t count=1000 partitions=1000": "may have 100000 partitions",
 		"topics t count=4294967296 partitions=4294967296": "may have 100000 partitions",
 		"topics t count=60000\ntopics u count=60000":      "may have 100000 partitions",
-		"topics t skew=0":                     "skew needs",
-		"topics t groups=1,0":                 "a group must have",
-		"topics t groups=1,":                  "invalid value",
-		"topics t\nproducers rate=1e13":       "rate=1e13: give a number from 0 to 1e12",
-		"topics t\nproducers size=1":          "need a rate",
-		"topics t\nproducers rate=1 size=1e9": "a value may have",
-		"topics t\nproducers rate=1 size=1:0": "with their percentages",
-		producers + "batch=0.5":               "at least 1",
-		producers + "batch=1e6 headers=1000":  "a batch 1000000 records",
-		producers + "request=100001":          "a request may have",
-		producers + "batch=1e4 request=1001":  "a request may have",
-		compacted:                             "need keys",
-		producers + "codec=brotli":            "brotli",
-		producers + "acks=2":                  "acks must be",
-		producers + "acks=1 transaction=5":    "need acks=all",
-		producers + "cleanup.policy=compact":  "unknown field",
+		"topics t skew=0":                                           "skew needs",
+		"topics t groups=1,0":                                       "a group must have",
+		"topics t groups=1,":                                        "a group must have",
+		"topics t groups=1,024":                                     "a group must have",
+		"topics t groups=a:1,a:1":                                   "be given once",
+		"topics t groups=a:1\ntopics u groups=a:2":                  "the same members",
+		"topics t bursts=1:50,0:50":                                 "go together",
+		"topics t period=5":                                         "go together",
+		"topics t\nproducers rate=1 size=1,024":                     "ambiguous",
+		"topics t\nproducers rate=1 size=1,024:90,5:10":             "ambiguous",
+		"topics t\nproducers rate=1,000 size=1":                     "ambiguous",
+		producers + "name=a\nproducers rate=1 size=1 name=a acks=1": "must have the same",
+		"topics t\nproducers rate=1e13":                             "rate=1e13: give records per second",
+		"topics t\nproducers size=1":                                "need a rate",
+		"topics t\nproducers rate=1 size=1GB":                       "a value may have",
+		"topics t\nproducers rate=1 size=1:0":                       "with their percentages",
+		producers + "batch=0.5":                                     "at least 1",
+		producers + "batch=1e6 headers=1000":                        "a batch 1000000 records",
+		producers + "request=100001":                                "a request may have",
+		producers + "batch=1e4 request=1001":                        "a request may have",
+		compacted:                                                   "need keys",
+		producers + "codec=brotli":                                  "brotli",
+		producers + "acks=2":                                        "acks must be",
+		producers + "acks=1 transaction=5":                          "need acks=all",
+		producers + "cleanup.policy=compact":                        "unknown field",
 	} {
 		if err := parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
@@ -113,6 +123,9 @@ func TestBadNumbers(t *testing.T) {
 			refused("topics t", f)
 		}
 		for _, f := range NewProducers().fields() {
+			if f.name == "name" {
+				continue
+			}
 			others := slices.DeleteFunc([]string{"rate=1", "size=1"}, func(word string) bool { return word == f.name+"=1" })
 			refused("topics t\nproducers "+strings.Join(others, " "), f)
 		}
@@ -172,5 +185,21 @@ func TestSummaryKeepsTheMean(t *testing.T) {
 func TestSummaryKeepsTombstonesApart(t *testing.T) {
 	if got := (Distribution{{0, 3}, {1000, 97}}).Summary().String(); got != "0:3,1000:97" {
 		t.Errorf("3 %% of tombstones became %s", got)
+	}
+}
+
+func TestUnitsOfTheFlags(t *testing.T) {
+	all, err := ParseArgs([]string{"topics;t", "producers;rate=2MiB/s;size=1KiB;key-size=1kB"})
+	if p := all[0].Producers[0]; err != nil || p.Rate != 2048 || p.Size.Mean() != 1024 || p.KeySize != 1000 {
+		t.Errorf("%+v, %v", p, err)
+	}
+}
+
+func TestBurstsKeepTheMeanRate(t *testing.T) {
+	set := &Topics{Bursts: Distribution{{6, 10}, {0, 50}, {1, 40}}, Period: 10}
+	for steady, want := range map[float64]float64{-1: -1, 3: 0.5, 7: 7, 13: 10.5} {
+		if got := set.When(steady); math.Abs(got-want) > 1e-9 {
+			t.Errorf("second %v becomes %v, want %v", steady, got, want)
+		}
 	}
 }

@@ -110,18 +110,32 @@ func encode(sizes []int, fill func(int, []byte), codec Codec, pack func(Codec, [
 		b.bytes = append(b.bytes[:batchHeaderSize:batchHeaderSize], packed...)
 		b.values = nil
 	}
-	h := b.bytes
+	b.writeHeader(int16(codec), timestampMs)
+	b.Seal()
+	return b, nil
+}
+
+// NewBatch returns a batch of count records that are encoded and compressed already. It has no producer id. Seal must follow.
+func NewBatch(records []byte, count int, codec Codec, transactional bool, timestampMs int64) *Batch {
+	b, attributes := &Batch{bytes: slices.Concat(make([]byte, batchHeaderSize), records), count: count}, int16(codec)
+	if transactional {
+		attributes |= 1 << 4
+	}
+	b.writeHeader(attributes, timestampMs)
+	return b
+}
+
+func (b *Batch) writeHeader(attributes int16, timestampMs int64) {
+	h, count := b.bytes, b.count
 	binary.BigEndian.PutUint32(h[batchLengthOffset:], uint32(len(h)-batchLengthPreamble))
 	binary.BigEndian.PutUint32(h[batchLengthPreamble:], ^uint32(0)) // leader epoch -1
 	h[batchMagicOffset] = 2
-	binary.BigEndian.PutUint16(h[batchAttrOffset:], uint16(codec))
+	binary.BigEndian.PutUint16(h[batchAttrOffset:], uint16(attributes))
 	binary.BigEndian.PutUint32(h[batchLastDelta:], uint32(count-1))
 	binary.BigEndian.PutUint64(h[batchBaseTimeOffset:], uint64(timestampMs))
 	binary.BigEndian.PutUint64(h[batchBaseTimeOffset+8:], uint64(timestampMs))
 	binary.BigEndian.PutUint32(h[batchCountOffset:], uint32(count))
 	b.SetProducer(-1, -1, -1)
-	b.Seal()
-	return b, nil
 }
 
 // BatchBytes returns the size of an uncompressed batch of count records of size bytes.

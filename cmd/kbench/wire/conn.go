@@ -102,19 +102,28 @@ func (c *Conn) exchange(req kmsg.Request, deadline time.Time) (kmsg.Response, er
 	if err := c.c.SetDeadline(deadline); err != nil {
 		return nil, err
 	}
+	if err := c.write(req); err != nil {
+		return nil, err
+	}
+	return c.read(req.ResponseKind(), c.corr)
+}
+
+func (c *Conn) write(req kmsg.Request) error {
 	c.corr++
 	c.out = c.formatter.AppendRequest(c.out[:0], req, c.corr)
 	if err := c.Flush(); err != nil {
-		return nil, fmt.Errorf("send %s: %w", kmsg.NameForKey(req.Key()), err)
+		return fmt.Errorf("send %s: %w", kmsg.NameForKey(req.Key()), err)
 	}
-	resp := req.ResponseKind()
-	resp.SetVersion(req.GetVersion())
+	return nil
+}
+
+func (c *Conn) read(resp kmsg.Response, expected int32) (kmsg.Response, error) {
 	corr, err := c.ReadResponse(resp)
-	if err == nil && corr != c.corr {
-		err = fmt.Errorf("correlation id %d, expected %d", corr, c.corr)
+	if err == nil && corr != expected {
+		err = fmt.Errorf("correlation id %d, expected %d", corr, expected)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the response to %s: %w", kmsg.NameForKey(req.Key()), err)
+		return nil, fmt.Errorf("read the response to %s: %w", kmsg.NameForKey(resp.Key()), err)
 	}
 	return resp, nil
 }

@@ -119,6 +119,11 @@ func (r *Results) caveats() (all []string) {
 	}
 	stolen, stolenFrom := 0.0, ""
 	for _, o := range r.Outcomes {
+		if s, err := o.ParsedScenario(); err == nil { // the tables report the error
+			for _, gap := range s.Gaps() {
+				add("%s: %s", o.Scenario, gap)
+			}
+		}
 		systems := o.facts()
 		for _, f := range systems {
 			first := systems[0]

@@ -27,7 +27,7 @@ const (
 
 // ConsumeOptions say what is consumed and how.
 type ConsumeOptions struct {
-	Via       wire.Via
+	Via       wire.Via `json:"-"`
 	Brokers   []string
 	ClientID  string
 	Topic     string
@@ -37,7 +37,7 @@ type ConsumeOptions struct {
 	From      map[int32]int64 // first offset per partition
 	To        map[int32]int64 // exclusive end offset per partition, at which AtEnd applies
 	AtEnd     AtEnd
-	// Others holds further topics that a group reads, with their From. They have as many partitions as Topic.
+	// Others holds further topics that a group reads, with their From. None has more partitions than Topic.
 	Others map[string]map[int32]int64
 
 	// ReadCommitted makes the real driver skip the records of open and aborted transactions.
@@ -53,7 +53,7 @@ type ConsumeOptions struct {
 
 	// Visit, when set, is called with every record, in order within a partition, from many goroutines. now is when
 	// the records arrived.
-	Visit func(worker int, partition int32, offset int64, value []byte, now int64) error
+	Visit func(worker int, partition int32, offset int64, value []byte, now int64) error `json:"-"`
 	// VisitorCounts means that the visitor counts records and latencies, so the consumers do not
 	// report to the meter.
 	VisitorCounts bool

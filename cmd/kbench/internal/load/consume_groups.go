@@ -122,7 +122,11 @@ func (g *Groups) stable() bool {
 		}
 		sum += n
 	}
-	return sum == int64(len(g.members)/g.o.Consumers*len(g.o.Leaders)*(1+len(g.o.Others)))
+	partitions := len(g.o.Leaders)
+	for _, from := range g.o.Others {
+		partitions += len(from)
+	}
+	return sum == int64(len(g.members)/g.o.Consumers*partitions)
 }
 
 // Run consumes until ctx or the meter's window ends. The meter needs a worker for each member.

@@ -7,7 +7,7 @@
 //	Incidents  collects throttle times and failed connections
 //	Payload    generates record values: filler, or lines such as JSON log events (payload.go, events.go);
 //	           keys.go chooses their keys
-//	Replay     generates recorded traffic with the real driver (replay.go, generator.go)
+//	Replay     generates recorded traffic request by request (replay*.go, generator.go)
 //	Produce    runs producers until the window ends (produce_kgo.go, produce_raw.go, transact.go)
 //	Consume    runs consumers until they are stopped (consume_kgo.go, consume_raw.go, consume_groups.go)
 //

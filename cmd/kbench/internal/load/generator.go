@@ -25,8 +25,8 @@ type draws struct {
 	at, step, rounded float64
 }
 
-func newDraws(from traffic.Distribution, prime float64) draws {
-	return draws{from: from, at: rand.Float64(), step: math.Sqrt(prime), rounded: rand.Float64()}
+func newDraws(from traffic.Distribution, prime float64, rng *rand.Rand) draws {
+	return draws{from: from, at: rng.Float64(), step: math.Sqrt(prime), rounded: rng.Float64()}
 }
 
 func (d *draws) next() int {
@@ -39,18 +39,19 @@ func (d *draws) next() int {
 // generator makes the records of one producer of recorded traffic.
 type generator struct {
 	*traffic.Producers
-	partitions                     int // of all topics of the set
-	filler                         []byte
-	at                             int // in filler
-	size, batch, request, nHeaders draws
-	rng                            *rand.Rand
+	partitions            int // of all topics of the set
+	filler                []byte
+	at                    int // in filler
+	size, batch, nHeaders draws
+	rng                   *rand.Rand
+	value, records        []byte // reused
+	packed                bytes.Buffer
 }
 
-func newGenerator(p *traffic.Producers, partitions int, filler []byte) *generator {
+func newGenerator(p *traffic.Producers, partitions int, filler []byte, rng *rand.Rand) *generator {
 	return &generator{
-		Producers: p, partitions: partitions, filler: filler, at: rand.IntN(len(filler)), rng: rand.New(rand.NewPCG(rand.Uint64(), 0)),
-		size: newDraws(p.Size, 2), batch: newDraws(p.Batch, 3), request: newDraws(traffic.Constant(min(p.Request, float64(partitions))), 5),
-		nHeaders: newDraws(traffic.Constant(p.Headers), 7),
+		Producers: p, partitions: partitions, filler: filler, at: rng.IntN(len(filler)), rng: rng,
+		size: newDraws(p.Size, 2, rng), batch: newDraws(p.Batch, 3, rng), nHeaders: newDraws(traffic.Constant(p.Headers), 7, rng),
 	}
 }
 
@@ -63,15 +64,16 @@ func (g *generator) fill(b []byte, n int) []byte {
 	return b
 }
 
-// record returns a record for a partition of the set. Its value reuses buf, and begins with a time if it is long enough.
-func (g *generator) record(buf []byte, partition int, time int64) *kgo.Record {
-	r := new(kgo.Record)
+// record returns a record for a partition of the set. Its value begins with a time if it is long enough, and lasts until the next call.
+func (g *generator) record(partition int, time int64) (r kmsg.Record) {
+	buf := g.value
 	switch size := g.size.next(); {
 	case size >= timeBytes:
 		r.Value = g.fill(binary.BigEndian.AppendUint64(buf[:0], uint64(time)), size-timeBytes)
 	case size > 0:
 		r.Value = g.fill(buf[:0], size)
 	}
+	g.value = r.Value
 	if g.Keys > 0 {
 		digits := strconv.Itoa(g.keyIn(partition))
 		r.Key = append(bytes.Repeat([]byte("k"), max(0, g.KeySize-len(digits))), digits[max(0, len(digits)-g.KeySize):]...)
@@ -79,9 +81,27 @@ func (g *generator) record(buf []byte, partition int, time int64) *kgo.Record {
 	for range g.nHeaders.next() {
 		const name = "header"
 		named := min(len(name), g.HeaderSize)
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: name[:named], Value: g.fill(nil, g.HeaderSize-named)})
+		r.Headers = append(r.Headers, kmsg.Header{Key: name[:named], Value: g.fill(nil, g.HeaderSize-named)})
 	}
 	return r
+}
+
+// encode returns the n records of a batch before and after compression, until the next call. compressor may be nil.
+func (g *generator) encode(n, partition int, time int64, compressor kgo.Compressor) (plain, packed []byte, valueBytes int) {
+	g.records = g.records[:0]
+	for i := range n {
+		r, start := g.record(partition, time), len(g.records)
+		r.OffsetDelta, valueBytes = int32(i), valueBytes+len(r.Value)
+		g.records = r.AppendTo(g.records)
+		r.Length = int32(len(g.records) - start - 1) // the length of 0 has taken one byte
+		g.records = r.AppendTo(g.records[:start])
+	}
+	if compressor == nil {
+		return g.records, g.records, valueBytes
+	}
+	g.packed.Reset()
+	packed, _ = compressor.Compress(&g.packed, g.records)
+	return g.records, packed, valueBytes
 }
 
 // keyIn chooses the rank of a key by Zipf's law. A partition has every nth rank, so the first partition has the most frequent key.
@@ -130,47 +150,30 @@ func newFiller(noise float64) []byte {
 }
 
 // fitFiller returns the filler with which the producers' batches come nearest to their compression ratio.
-func fitFiller(p *traffic.Producers, partitions int, codec kgo.CompressionCodec) ([]byte, error) {
-	compressor, err := kgo.DefaultCompressor(codec)
+func fitFiller(p *traffic.Producers, partitions int, compressor kgo.Compressor) []byte {
 	if compressor == nil {
-		return eventText(), err
+		return eventText()
 	}
 	low, high := -1.0, 1.0
 	for range 9 {
 		middle := (low + high) / 2
-		if ratioOf(newGenerator(p, partitions, newFiller(middle)), compressor) > p.Ratio {
+		if ratioOf(newGenerator(p, partitions, newFiller(middle), rand.New(rand.NewPCG(0, 0))), compressor) > p.Ratio {
 			low = middle
 		} else {
 			high = middle
 		}
 	}
-	return newFiller((low + high) / 2), nil
+	return newFiller((low + high) / 2)
 }
 
 // ratioOf compresses some batches of a generator.
 func ratioOf(g *generator, compressor kgo.Compressor) float64 {
 	const enoughBytes, enoughBatches, timeStep = 1 << 20, 300, 1_234_567
 	var plain, packed int
-	var records []byte
-	var out bytes.Buffer
 	for batch := 0; batch < enoughBatches && plain < enoughBytes; batch++ {
-		records = records[:0]
-		for i, n := 0, g.batch.next(); i < n && len(records) < enoughBytes; i++ {
-			records = appendRecord(records, i, g.record(nil, batch%g.partitions, int64(batch)*timeStep))
-		}
-		out.Reset()
-		compressed, _ := compressor.Compress(&out, records)
+		n := min(g.batch.next(), 1+enoughBytes/int(1+g.Size.Mean()))
+		records, compressed, _ := g.encode(n, batch%g.partitions, int64(batch)*timeStep, compressor)
 		plain, packed = plain+len(records), packed+min(len(records), len(compressed))
 	}
 	return float64(plain) / float64(packed)
-}
-
-// appendRecord encodes the ith record of a batch.
-func appendRecord(b []byte, i int, r *kgo.Record) []byte {
-	encoded := kmsg.Record{OffsetDelta: int32(i), Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		encoded.Headers = append(encoded.Headers, kmsg.Header{Key: h.Key, Value: h.Value})
-	}
-	encoded.Length = int32(len(encoded.AppendTo(nil)) - 1)
-	return encoded.AppendTo(b)
 }

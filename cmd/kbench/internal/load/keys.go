@@ -28,9 +28,9 @@ type keys struct {
 }
 
 // newKeys returns a generator of count distinct keys. All producers have the same keys, and the same
-// frequent ones. They differ in the order.
-func newKeys(count int, distribution KeyDistribution) *keys {
-	rng, n := rand.New(rand.NewPCG(rand.Uint64(), 0)), uint64(count)
+// frequent ones. They differ in the order, which the seed decides.
+func newKeys(count int, distribution KeyDistribution, seed int) *keys {
+	rng, n := rand.New(rand.NewPCG(uint64(seed), 0)), uint64(count)
 	k := &keys{partitioner: kgo.StickyKeyPartitioner(nil).ForTopic("")}
 	switch distribution {
 	case KeysZipf:

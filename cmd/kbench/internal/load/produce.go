@@ -18,7 +18,7 @@ import (
 
 // ProduceOptions say what is produced, where and how fast.
 type ProduceOptions struct {
-	Via       wire.Via
+	Via       wire.Via `json:"-"`
 	Brokers   []string // bootstrap addresses
 	ClientID  string
 	Topic     string
@@ -48,7 +48,6 @@ type ProduceOptions struct {
 	Incidents       *Incidents
 	Payload         *Payload
 	Ledger          *integrity.Ledger // nil without verification
-	Replay          *Replay           // takes the place of Payload and Keys for recorded traffic; see NewReplay
 
 	// TransactionRecords is how many records a real producer sends in each transaction; 0 is without transactions.
 	TransactionRecords int

@@ -42,10 +42,7 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 	case 1:
 		acks = kgo.LeaderAck()
 	}
-	batchBytes := o.BatchBytes
-	if o.Replay == nil {
-		batchBytes = max(batchBytes, o.Payload.Largest()+recordOverheadBytes)
-	}
+	batchBytes := max(o.BatchBytes, o.Payload.Largest()+recordOverheadBytes)
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(o.Brokers...),
 		kgo.ClientID(o.ClientID),
@@ -62,9 +59,6 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 	if !o.Idempotent {
 		// An idempotent client sets its own limit of in-flight requests.
 		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(o.Pipeline))
-	}
-	if o.Replay != nil {
-		opts = append(opts, kgo.WithHooks(o.Replay))
 	}
 	if o.TransactionRecords > 0 {
 		opts = append(opts, kgo.TransactionalID(fmt.Sprintf("%s-%d", o.TransactionalID, o.TopicIndex*o.Producers+index)),
@@ -91,31 +85,30 @@ func kgoCodec(codec int8) kgo.CompressionCodec {
 func (p *kgoProducer) run(ctx context.Context) (err error) {
 	ctx, p.abort = context.WithCancelCause(ctx)
 	defer p.abort(nil)
-	// Wait for responses until the drain time is over, or for interruptGrace if ctx ends earlier.
-	drain, stop := context.WithDeadline(context.WithoutCancel(ctx), pace.Wall(p.m.Window.End+int64(p.o.Drain)))
+	drain, stop := p.o.draining(ctx, p.m.Window)
 	defer stop()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(interruptGrace, stop) })()
 
 	clock := pace.LockThread()
 	defer clock.Release()
-	switch {
-	case p.o.Replay != nil:
-		err = p.replay(ctx, drain, clock)
-	case p.o.TransactionRecords > 0:
+	if p.o.TransactionRecords > 0 {
 		err = p.transact(ctx, drain, clock)
-	default:
+	} else {
 		p.send(ctx, drain, clock)
 		_ = p.client.Flush(drain) // Close fails what is left
 	}
 	p.client.Close()
 	p.pending.Wait()
-	if p.o.Replay != nil && p.o.TransactionRecords > 0 && drain.Err() != nil {
-		p.abortOpenTransaction(ctx)
-	}
 	if cause := context.Cause(ctx); denied(cause) {
 		return fmt.Errorf("produce to topic %s: %w", p.o.Topic, cause)
 	}
 	return err
+}
+
+// draining returns the context of the wait for responses. It lasts until the drain time is over, or for interruptGrace after ctx.
+func (o *ProduceOptions) draining(ctx context.Context, w Window) (context.Context, context.CancelFunc) {
+	drain, stop := context.WithDeadline(context.WithoutCancel(ctx), pace.Wall(w.End+int64(o.Drain)))
+	context.AfterFunc(ctx, func() { time.AfterFunc(interruptGrace, stop) })
+	return drain, stop
 }
 
 // interruptGrace is how long an interrupted run still waits for outstanding responses.
@@ -173,7 +166,7 @@ func (p *kgoProducer) places(each int) *places {
 	n := len(p.o.Leaders)
 	s := &places{each: each, left: each, partition: int32(p.index % n), sequences: make([]int64, n)}
 	if p.o.Keys > 0 {
-		s.keys = newKeys(p.o.Keys, p.o.KeyDistribution)
+		s.keys = newKeys(p.o.Keys, p.o.KeyDistribution, p.o.TopicIndex*p.o.Producers+p.index)
 	}
 	return s
 }
@@ -209,17 +202,13 @@ func (p *kgoProducer) produce(ctx context.Context, to place, due int64) int {
 			panic(fmt.Sprintf("load: sequence is %d, but the ledger expects %d", to.seq, first))
 		}
 	}
-	p.submit(ctx, &kgo.Record{Partition: to.partition, Key: to.key, Value: value}, to, due)
-	return len(value)
-}
-
-func (p *kgoProducer) submit(ctx context.Context, r *kgo.Record, to place, due int64) {
 	sent := pace.Now()
 	p.pending.Add(1)
-	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
+	p.client.Produce(ctx, &kgo.Record{Partition: to.partition, Key: to.key, Value: value}, func(r *kgo.Record, err error) {
 		defer p.pending.Done()
 		p.answered(to, due, sent, r.Value, err)
 	})
+	return len(value)
 }
 
 func (p *kgoProducer) answered(to place, due, sent int64, value []byte, err error) {
@@ -239,9 +228,6 @@ func (p *kgoProducer) answered(to place, due, sent int64, value []byte, err erro
 	}
 	if p.o.TransactionRecords == 0 { // else the commit acknowledges it
 		p.ack(to)
-	}
-	if p.o.Replay != nil {
-		p.o.Replay.Acknowledged.Add(1)
 	}
 	p.m.Done(p.index, due, sent, now, 1, int64(len(value)))
 	select {

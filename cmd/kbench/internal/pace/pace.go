@@ -105,9 +105,6 @@ func (p *Pacer) Wait(ctx context.Context, end int64) (due int64, ok bool) {
 	}
 }
 
-// Skip passes over the next n events.
-func (p *Pacer) Skip(n int) { p.next += int64(n) }
-
 // Left returns how many events are due before end, and have not been returned by Wait.
 func (p *Pacer) Left(end int64) int64 {
 	if p.schedule.Interval == 0 {

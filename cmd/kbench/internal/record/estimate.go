@@ -2,15 +2,15 @@ package record
 
 import (
 	"cmp"
-	"iter"
 	"maps"
 	"math"
 	"slices"
 
+	"kserver/cmd/kbench/traffic"
 	"kserver/protocol/recordbatch"
 )
 
-// moments holds some batches of a topic's samples in one round, by producer id.
+// moments holds some batches of the samples in one round, by producer id.
 type moments map[int64][]moment
 
 type moment struct {
@@ -18,52 +18,58 @@ type moment struct {
 	// ms is the time of the batch's last record, and spanMs how much earlier its first one is.
 	ms, spanMs int64
 	epoch      int16
-	partition  int
-	weight     float64
+	from       *cursor
 }
 
-// add notes a batch of a tally, or a marker that ends records of it. That is nil if the sample has none.
-func (m moments) add(of *tally, b recordbatch.Batch, partition int, weight float64) {
-	if id := b.ProducerID(); of != nil && id >= 0 {
-		m[id] = append(m[id], moment{of, b.MaxTimestamp(), max(0, b.MaxTimestamp()-b.BaseTimestamp()), b.ProducerEpoch(), partition, weight})
+// add notes a batch of a tally, or a marker that ends records of it.
+func (m moments) add(of *tally, b recordbatch.Batch, from *cursor) {
+	if id := b.ProducerID(); id >= 0 {
+		m[id] = append(m[id], moment{of, b.MaxTimestamp(), max(0, b.MaxTimestamp()-b.BaseTimestamp()), b.ProducerEpoch(), from})
 	}
 }
 
-// together yields the batches that a producer has written to different partitions at nearly the same time, and their weight.
+// company counts batches that a producer has written together, to different partitions of any topics. Each batch adds its share of
+// its group, and its companions in partitions without a sample.
+type company struct{ batches, groups, unseen float64 }
+
+func (c *company) add(other company, weight float64) {
+	*c = company{c.batches + weight*other.batches, c.groups + weight*other.groups, c.unseen + weight*other.unseen}
+}
+
+// size returns the mean number of batches of a group.
+func (c company) size() float64 {
+	if c.batches == 0 {
+		return 1
+	}
+	return c.batches/c.groups + c.unseen/c.batches
+}
+
+// count adds the batches with nearly the same time to their companies. Each sampled partition stands for so many unseen ones.
 // Batches that wait for the same request differ by up to the producer's linger, for which its longest batch stands.
-func (m moments) together(withinMs int64) iter.Seq2[[]moment, float64] {
-	return func(yield func([]moment, float64) bool) {
-		for _, own := range m {
-			slices.SortFunc(own, func(a, b moment) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.epoch, b.epoch)) })
-			lingerMs := slices.MaxFunc(own, func(a, b moment) int { return cmp.Compare(a.spanMs, b.spanMs) }).spanMs
-			for len(own) > 0 {
-				first, seen, weight := own[0], map[int]bool{}, 0.0
-				for _, next := range own {
-					if next.epoch != first.epoch || next.ms-first.ms-lingerMs > withinMs || seen[next.partition] {
-						break
-					}
-					seen[next.partition], weight = true, weight+next.weight
-				}
-				if !yield(own[:len(seen)], weight) {
-					return
-				}
-				own = own[len(seen):]
-			}
+func (m moments) count(withinMs int64, unseen float64, in func(*tally) *company) {
+	for _, own := range m {
+		slices.SortFunc(own, func(a, b moment) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.epoch, b.epoch)) })
+		lingerMs := slices.MaxFunc(own, func(a, b moment) int { return cmp.Compare(a.spanMs, b.spanMs) }).spanMs
+		left := map[*cursor]int{}
+		for _, batch := range own {
+			left[batch.from]++
 		}
-	}
-}
-
-// countTransactions adds markers to the tallies. A transaction has one in each of its partitions.
-func (m moments) countTransactions() {
-	for markers, weight := range m.together(20) {
-		markers[0].of.transactions += weight / float64(len(markers))
-	}
-}
-
-// countCompanions adds batches to the tallies. Each partition of the sample stands for perSampled ones.
-func (m moments) countCompanions(perSampled float64) {
-	for batches, weight := range m.together(2) {
-		batches[0].of.companions += weight * float64(len(batches)-1) * perSampled
+		for whole := true; whole && len(own) > 0; { // after the end of a sample that was cut short, companions would be missing
+			first, seen := own[0], map[*cursor]bool{}
+			for _, next := range own {
+				if next.epoch != first.epoch || next.ms-first.ms-lingerMs > withinMs || seen[next.from] {
+					break
+				}
+				seen[next.from] = true
+			}
+			n := float64(len(seen))
+			for _, batch := range own[:len(seen)] {
+				in(batch.of).add(company{1, 1 / n, (n - 1) * unseen}, 1)
+				left[batch.from]--
+				whole = whole && (left[batch.from] > 0 || !batch.from.behind())
+			}
+			own = own[len(seen):]
+		}
 	}
 }
 
@@ -91,6 +97,33 @@ func batchesAtOnce(keysPerBatch float64, shares []float64) float64 {
 	}
 	records := bisect(1e-3, 1e9, keysPerBatch, func(records float64) float64 { return records / batches(records) })
 	return max(1, batches(records))
+}
+
+// estimateBursts fits two rates to the offsets that some rounds have got: the highest, and that between the bursts. It returns nil if
+// no round is well above the mean, by more than chance explains for batches of that size.
+func estimateBursts(grown, seconds []float64, batch float64) (rates traffic.Distribution, period float64) {
+	var all, elapsed, inBursts, burstTime, peak, bursts float64
+	for i, n := range grown {
+		all, elapsed = all+n, elapsed+seconds[i]
+	}
+	wasHigh := false
+	for i, n := range grown {
+		usual := all / elapsed * seconds[i]
+		high := n > 1.5*usual+5*math.Sqrt(batch*max(usual, batch))
+		if high {
+			inBursts, burstTime, peak = inBursts+n, burstTime+seconds[i], max(peak, n/seconds[i])
+		}
+		if high && !wasHigh {
+			bursts++
+		}
+		wasHigh = high
+	}
+	if bursts == 0 {
+		return nil, 0
+	}
+	base := (all - inBursts) / (elapsed - burstTime)
+	percent := 100 * (all/elapsed - base) / (peak - base)
+	return traffic.Distribution{{Value: peak, Weight: percent}, {Value: base, Weight: 100 - percent}}, elapsed / bursts
 }
 
 // maxDistinctKeys stands for keys that hardly ever repeat.

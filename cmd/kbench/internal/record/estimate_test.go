@@ -40,26 +40,30 @@ func TestEstimateKeys(t *testing.T) {
 }
 
 func TestCountTransactions(t *testing.T) {
-	at := func(ms int64, partition int) moment { return moment{ms: ms, partition: partition, weight: 1} }
+	const cut = 3 // the partition whose sample ends early
+	of := &topic{partitions: []partition{cut: {end: 1}}}
+	cursors := []*cursor{{topic: of}, {topic: of, index: 1}, {topic: of, index: 2}, {topic: of, index: cut}}
+	at := func(ms int64, partition int) moment { return moment{ms: ms, from: cursors[partition]} }
 	for name, tt := range map[string]struct {
 		markers moments
 		want    float64
 	}{
-		"one in three partitions":   {moments{1: {at(5, 0), at(0, 1), at(9, 2)}}, 1},
-		"two, far apart":            {moments{1: {at(0, 0), at(500, 1)}}, 2},
-		"two in quick succession":   {moments{1: {at(0, 0), at(4, 0), at(1, 1)}}, 2},
-		"two epochs":                {moments{1: {at(0, 0), {ms: 1, partition: 1, epoch: 1, weight: 1}}}, 2},
-		"two producers":             {moments{1: {at(0, 0)}, 2: {at(0, 1)}}, 2},
-		"samples of unequal weight": {moments{1: {{weight: 2}, {partition: 1, weight: 4}}}, 3},
+		"one in three partitions":    {moments{1: {at(5, 0), at(0, 1), at(9, 2)}}, 1},
+		"two, far apart":             {moments{1: {at(0, 0), at(500, 1)}}, 2},
+		"two in quick succession":    {moments{1: {at(0, 0), at(4, 0), at(1, 1)}}, 2},
+		"two epochs":                 {moments{1: {at(0, 0), {ms: 1, from: cursors[1], epoch: 1}}}, 2},
+		"two producers":              {moments{1: {at(0, 0)}, 2: {at(0, 1)}}, 2},
+		"a sample that is cut short": {moments{1: {at(0, 0), at(1, cut), at(500, 0), at(900, 0)}}, 2},
 	} {
 		counted := newTally()
 		for _, own := range tt.markers {
 			for i := range own {
-				own[i].of = counted
+				own[i].of, counted.markers = counted, counted.markers+1
 			}
 		}
-		if tt.markers.countTransactions(); counted.transactions != tt.want {
-			t.Errorf("%s: %v transactions, want %v", name, counted.transactions, tt.want)
+		tt.markers.count(20, 0, func(t *tally) *company { return &t.inTransaction })
+		if got := counted.markers / counted.inTransaction.size(); got != tt.want {
+			t.Errorf("%s: %v transactions, want %v", name, got, tt.want)
 		}
 	}
 }
@@ -69,9 +73,8 @@ func TestJoinUncompressed(t *testing.T) {
 		counted := newTally()
 		counted.records = records
 		for _, id := range producers {
-			counted.inRound[id] = true
+			counted.producers[id] = true
 		}
-		counted.endRound()
 		return counted
 	}
 	zstd, none := class{codec: recordbatch.CodecZstd, idempotent: true}, class{idempotent: true}

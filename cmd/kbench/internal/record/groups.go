@@ -1,15 +1,30 @@
 package record
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"kserver/cmd/kbench/traffic"
 )
 
 // maxGroups limits the groups whose offsets are read.
 const maxGroups = 20_000
+
+// commitSlack is how far a group's commits may lag without a backlog. Clients commit every five seconds.
+const commitSlack = 6 * time.Second
+
+// group is a consumer group that reads recorded topics.
+type group struct {
+	traffic.Group // the name is one for the file
+	topics        map[*topic]bool
+}
 
 // commits holds the sum of each group's committed offsets in each topic.
 type commits map[string]map[*topic]int64
@@ -45,45 +60,62 @@ func (r *recorder) readCommits(ctx context.Context) commits {
 
 // readGroups finds the readers of each topic: the groups whose members hold its partitions, or whose offsets have moved since before.
 func (r *recorder) readGroups(ctx context.Context, before commits) {
-	members, after := r.readMembers(ctx), r.readCommits(ctx)
+	groups, after := r.readMembers(ctx), r.readCommits(ctx)
 	for name, offsets := range after {
-		if members[name] == nil {
-			members[name] = map[*topic]int{}
-		}
-		joined := len(members[name])
+		g := cmp.Or(groups[name], &group{topics: map[*topic]bool{}})
+		var read, written float64
 		for t, sum := range offsets {
-			if earlier, known := before[name][t]; members[name][t] == 0 && known && sum != earlier {
-				members[name][t] = 1
+			earlier, known := before[name][t]
+			if known && (g.topics[t] || sum != earlier) {
+				g.topics[t], read, written = true, read+float64(sum-earlier), written+float64(t.total())
 			}
 		}
-		if len(members[name]) > joined {
+		g.Percent = r.percentRead(read, written)
+		if read <= 0 && slices.ContainsFunc(slices.Collect(maps.Keys(g.topics)), func(t *topic) bool { return t.total() > 0 }) {
+			r.unmoved++
+		}
+		if g.Members == 0 && len(g.topics) > 0 {
+			g.Members, groups[name] = 1, g
 			r.memberless++
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		for t, n := range members[name] {
-			t.readers = append(t.readers, n)
+	for i, name := range slices.Sorted(maps.Keys(groups)) {
+		g := groups[name]
+		g.Name, g.Percent = fmt.Sprint("g", i+1), cmp.Or(g.Percent, 100)
+		for t := range g.topics {
+			t.readers = append(t.readers, g)
 		}
 	}
 }
 
-// readMembers counts the members of each group that hold partitions of each topic.
-func (r *recorder) readMembers(ctx context.Context) map[string]map[*topic]int {
-	members, byType := map[string]map[*topic]int{}, map[string][]string{}
+// percentRead returns the share of its records that a group has read, or 100 if its commits do not show a growing lag.
+func (r *recorder) percentRead(read, written float64) float64 {
+	if share := read / written; share > 0 && share < 0.9 && (1-share)*r.elapsed.Seconds() > commitSlack.Seconds() {
+		return math.Ceil(100 * share)
+	}
+	return 100
+}
+
+// readMembers returns the groups with the members that hold partitions of the topics.
+func (r *recorder) readMembers(ctx context.Context) map[string]*group {
+	members, byType := map[string]*group{}, map[string][]string{}
 	for _, g := range r.listGroups(ctx).Sorted() {
 		if g.State != "Empty" {
 			byType[g.GroupType] = append(byType[g.GroupType], g.Group)
 		}
 	}
 	// add counts a group, given the topics of each member.
-	add := func(group string, assigned []kadm.TopicsSet) {
-		members[group] = map[*topic]int{}
+	add := func(name string, assigned []kadm.TopicsSet) {
+		g := &group{topics: map[*topic]bool{}}
+		members[name] = g
 		for _, topics := range assigned {
+			reads := 0
 			for name := range topics {
 				if t := r.byName[name]; t != nil {
-					members[group][t]++
+					g.topics[t], reads = true, 1
 				}
 			}
+			g.Members += reads
 		}
 	}
 	for kind, names := range byType {

@@ -1,11 +1,11 @@
 // Package record describes the traffic of a running cluster, as package traffic does.
 //
 // It only reads: metadata, end offsets, settings, groups, and a sample of the new batches. It joins no group, and commits nothing. The
-// rates come from the end offsets. Everything else comes from the sample, which takes some batches of many partitions in each of a few
-// rounds, just after they were written.
+// rates come from the end offsets of each round. Everything else comes from the sample, which follows the ends of the logs, so that
+// neither compaction nor deletion gets there first.
 //
 //	record.go     the rounds                     tally.go    the sums of the sampled batches
-//	sample.go     what is read, within a bound   estimate.go keys, requests and transactions, from those sums
+//	sample.go     what is read, within a bound   estimate.go keys, bursts, requests and transactions
 //	groups.go     who reads each topic           summary.go  sets of similar topics, and the file
 //
 // No byte of a key, value or header outlives its batch. Keys are counted by a hash with a random seed.
@@ -31,8 +31,11 @@ import (
 )
 
 const (
-	rounds = 5
-	// minSampleTime is how long a round may sample, also if the next is due earlier.
+	// A round takes roundTime, or longer if there are more than partitionsInRound, whose ends it lists.
+	roundTime, partitionsInRound = time.Second, 2000
+	// The recording has so many stages, and at most maxRounds. Each stage adds its share to the budget of the sample.
+	stages, maxRounds = 5, 1000
+	// minSampleTime is how long a round may sample past its end.
 	minSampleTime = 2 * time.Second
 	// namesAtOnce limits the topics or groups of one request.
 	namesAtOnce = 200
@@ -46,7 +49,7 @@ type Options struct {
 	MaxBytes int64
 	Topics   *regexp.Regexp // nil selects all
 	Names    bool           // the file may have the names of topics
-	Progress func(round, of int)
+	Progress func(stage, of int)
 }
 
 // topic is what is known of a topic.
@@ -57,13 +60,14 @@ type topic struct {
 	partitions []partition
 	config     map[string]string // nil if it could not be read
 	tallies    map[class]*tally
-	// offsets is the weight of all sampled batches, markers included, and bytes what they took of the budget.
-	offsets   float64
-	bytes     int64
-	next      int   // where the next sample begins, in the order of sampleTopic
-	denied    bool  // reading it is not allowed
-	recreated bool  // it was deleted and created again meanwhile
-	readers   []int // the members of each of its groups
+	open       map[int64]*tally // that has the last transactional batch of each producer id
+	grown      []float64        // the offsets of each of the recorder's rounds
+	// offsets is the weight of all sampled batches, markers included, and bytes what they took of those that are allowed so far.
+	offsets        float64
+	bytes, allowed int64
+	denied         bool // reading it is not allowed
+	recreated      bool // it was deleted and created again meanwhile
+	readers        []*group
 }
 
 // partition holds the progress of a partition. Its end is -1 while it is unknown.
@@ -92,6 +96,9 @@ type recorder struct {
 	byName  map[string]*topic
 	began   time.Time
 	elapsed time.Duration // from the first ends to the last
+	rounds  int
+	seconds []float64 // of each round that has not failed
+	lines   []*merged // of the file
 	sampler
 	gaps
 }
@@ -104,6 +111,7 @@ type gaps struct {
 	groups      int // that could not be described
 	groupsErr   bool
 	memberless  int // groups that commit without members
+	unmoved     int // groups whose commits do not show their progress
 	shareGroups int
 	keyless     int // compacted topics whose keys are assumed
 }
@@ -116,25 +124,28 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 	}
 	r.readConfigs(ctx)
 	commits := r.readCommits(ctx)
+	each := roundTime * time.Duration(1+r.appeared/partitionsInRound)
+	r.rounds, r.appeared = stages*int(min(max(1, o.Duration/each/stages), maxRounds/stages)), 0
 	if err := r.readEnds(ctx); err != nil {
 		return "", err
 	}
 	r.began = time.Now()
 	began := pace.At(r.began)
 	var failure error // of the last round that has failed
-	for round := 1; round <= rounds; round++ {
-		if err := pace.SleepUntil(ctx, began+int64(o.Duration)*int64(round)/rounds); err != nil {
-			return "", err
-		}
-		if err := r.readEnds(ctx); err != nil {
+	for round := range r.rounds {
+		stage := 1 + round*stages/r.rounds
+		err := r.round(ctx, stage, began+int64(o.Duration)*int64(round+1)/int64(r.rounds))
+		if ctx.Err() != nil {
+			return "", ctx.Err()
+		} else if err != nil {
 			r.missed, failure = r.missed+1, err // the next round counts its records
-		} else {
-			r.elapsed = time.Since(r.began)
-			r.sampleRound(ctx, round, max(o.Duration/rounds, minSampleTime))
 		}
-		o.Progress(round, rounds)
+		if (round+1)%(r.rounds/stages) == 0 {
+			r.endStage()
+			o.Progress(stage, stages)
+		}
 	}
-	if r.missed == rounds {
+	if r.missed == r.rounds {
 		return "", failure
 	}
 	r.readConfigs(ctx) // of the topics that have appeared since
@@ -143,6 +154,32 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 		return "", err
 	}
 	return r.file()
+}
+
+// round samples until a time, and then counts what the partitions have got.
+func (r *recorder) round(ctx context.Context, stage int, until int64) error {
+	sampling, cancel := context.WithDeadline(ctx, pace.Wall(max(until, pace.Now())).Add(minSampleTime)) // it also ends a wait for a quota
+	defer cancel()
+	cursors := r.choose(stage, false)
+	for more := true; more; {
+		r.poll(sampling, cursors)
+		more = pace.SleepUntil(ctx, min(until, pace.Now()+int64(pollInterval))) == nil && pace.Now() < until
+	}
+	if err := r.readEnds(ctx); err != nil {
+		return err
+	}
+	elapsed := time.Since(r.began)
+	r.seconds, r.elapsed = append(r.seconds, (elapsed-r.elapsed).Seconds()), elapsed
+	for _, t := range r.topics {
+		t.grown = append(t.grown, make([]float64, len(r.seconds)-len(t.grown))...)
+		for _, p := range t.partitions {
+			t.grown[len(t.grown)-1] += float64(p.grown)
+		}
+	}
+	cursors = append(cursors, r.choose(stage, true)...)
+	r.catchUp(ctx, cursors)
+	r.tally(cursors)
+	return nil
 }
 
 // within runs a request with the timeout.
@@ -157,7 +194,8 @@ func (r *recorder) listTopics(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list the topics: %w", err)
 	}
-	if r.addPartitions(details) == 0 {
+	r.appeared = r.addPartitions(details)
+	if r.appeared == 0 {
 		return errors.New("there is no topic to record, or the user may describe none")
 	}
 	return nil
@@ -171,7 +209,7 @@ func (r *recorder) addPartitions(details kadm.TopicDetails) (added int) {
 		}
 		t := r.byName[d.Topic]
 		if t == nil {
-			t = &topic{name: d.Topic, id: d.ID, replicas: d.Partitions.NumReplicas(), tallies: map[class]*tally{}}
+			t = &topic{name: d.Topic, id: d.ID, replicas: d.Partitions.NumReplicas(), tallies: map[class]*tally{}, open: map[int64]*tally{}}
 			r.topics, r.byName[t.name] = append(r.topics, t), t
 		}
 		if t.id != d.ID { // its offsets have begun again
@@ -189,7 +227,7 @@ func (r *recorder) addPartitions(details kadm.TopicDetails) (added int) {
 
 func (r *recorder) names() []string { return slices.Sorted(maps.Keys(r.byName)) }
 
-// readEnds begins a round: it finds the leaders, and how much each partition has grown.
+// readEnds ends a round: it finds the leaders, and how much each partition has grown.
 func (r *recorder) readEnds(ctx context.Context) error {
 	details, detailsErr := within(ctx, r, r.admin.ListTopics)
 	r.appeared += r.addPartitions(details) // one that was only hidden has old records, so none counts from offset 0

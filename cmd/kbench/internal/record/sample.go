@@ -16,10 +16,12 @@ import (
 )
 
 const (
-	// maxPartitionsInRound limits the partitions of a topic that one round samples. The next round takes others.
-	maxPartitionsInRound = 32
-	// A fetch asks for minFetchBytes to maxFetchBytes.
-	minFetchBytes, maxFetchBytes = 1 << 10, 1 << 20
+	// maxCursors limits the partitions that a round follows, and those that it adds because they have got their first records.
+	maxCursors = 1024
+	// pollInterval is the pause between fetches. A fetch that waits for records would cost the broker more.
+	pollInterval = 50 * time.Millisecond
+	// A fetch asks for minFetchBytes to maxFetchBytes of each partition.
+	minFetchBytes, maxFetchBytes = 64 << 10, 1 << 20
 	// maxKeys limits the distinct keys that are counted, in all topics together.
 	maxKeys = 1 << 20
 	// maxPlainBytes limits what a batch may decompress to.
@@ -28,7 +30,7 @@ const (
 
 // sampler holds what all samples share.
 type sampler struct {
-	bytes             int64 // sampled so far
+	bytes, allowed    int64 // so far
 	seed              maphash.Seed
 	keysLeft          int
 	unreadable        int // batches
@@ -37,136 +39,180 @@ type sampler struct {
 
 func newSampler() sampler { return sampler{seed: maphash.MakeSeed(), keysLeft: maxKeys} }
 
-// sampleRound samples the records of the last round, from the busiest topic on. Half of the budget is shared equally among the topics
-// that have got records, and half by their rates.
-func (r *recorder) sampleRound(ctx context.Context, round int, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, limit) // also ends the client's wait for a quota
-	defer cancel()
-	totals, sum := map[*topic]float64{}, 0.0
-	var active []*topic
-	for _, t := range r.topics {
-		if n := float64(t.total()); n > 0 && !t.denied {
-			active, totals[t], sum = append(active, t), n, sum+n
-		}
-	}
-	// Those without a sample come first, so that each has its turn if a round is too short for all.
-	slices.SortStableFunc(active, func(a, b *topic) int {
-		return cmp.Or(cmp.Compare(min(a.bytes, 1), min(b.bytes, 1)), cmp.Compare(totals[b], totals[a]))
-	})
-	due := float64(r.MaxBytes) * float64(round) / rounds
+// cursor reads a partition in one round.
+type cursor struct {
+	*topic
+	index   int
+	next    int64 // offset
+	size    int32 // of a fetch
+	failed  bool
+	batches []recordbatch.Batch
+}
+
+func (c *cursor) partition() *partition { return &c.partitions[c.index] }
+
+func (c *cursor) behind() bool { return c.next < c.partition().end }
+
+// choose returns cursors at the ends of the partitions that have got records, or with fresh, at the beginning of the last round for those
+// that had none before. Half of the budget is shared equally among their topics, and half by their rates.
+func (r *recorder) choose(stage int, fresh bool) (cursors []*cursor) {
+	active, sum := slices.DeleteFunc(slices.Clone(r.topics), func(t *topic) bool { return t.total() == 0 || t.denied }), 0.0
 	for _, t := range active {
-		if ctx.Err() != nil {
-			return
-		}
-		r.sampleTopic(ctx, t, int64(due*(1/float64(len(active))+totals[t]/sum)/2)-t.bytes)
+		sum += float64(t.total())
 	}
-}
-
-// sampleTopic reads about as many bytes as are allowed, and from each partition in proportion to its rate.
-func (r *recorder) sampleTopic(ctx context.Context, t *topic, allowed int64) {
+	r.allowed = r.MaxBytes * int64(stage) / stages
+	for _, t := range active {
+		total := float64(t.total())
+		t.allowed = 1 + int64(float64(r.allowed)*(1/float64(len(active))+total/sum)/2)
+		for i, p := range t.partitions {
+			size := float64(t.allowed-t.bytes) * float64(p.total) / total
+			c := &cursor{topic: t, index: i, next: p.end, size: int32(min(max(size, minFetchBytes), maxFetchBytes))}
+			if fresh {
+				c.next -= p.grown
+			}
+			if size > 0 && (!fresh || p.grown == p.total) {
+				cursors = append(cursors, c)
+			}
+		}
+	}
 	// The order is shuffled, because a round-robin producer writes to neighbouring partitions at nearly the same time. A sample of
-	// neighbours would overstate its batches per request. The seed is fixed, so that each round continues the previous one.
-	order := rand.New(rand.NewPCG(0, 0)).Perm(len(t.partitions))
-	var chosen []int // positions in order
-	var grown int64
-	active := 0
-	for _, p := range t.partitions {
-		if p.grown > 0 {
-			active++
-		}
-		if next := t.partitions[order[t.next]]; len(chosen) < maxPartitionsInRound && next.grown > 0 {
-			chosen, grown = append(chosen, t.next), grown+next.grown
-		}
-		t.next = (t.next + 1) % len(t.partitions)
-	}
-	limit, markers, written, sampled := t.bytes+allowed, moments{}, moments{}, 0
-	for _, position := range chosen {
-		if t.bytes >= limit || t.denied || ctx.Err() != nil {
-			break
-		}
-		i := order[position]
-		p := &t.partitions[i]
-		batches := r.read(ctx, t, i, int64(float64(allowed)*float64(p.grown)/float64(grown)))
-		r.tallyBatches(t, i, batches, markers, written)
-		sampled++
-		t.next = (position + 1) % len(t.partitions)
-	}
-	markers.countTransactions()
-	written.countCompanions(float64(active-1) / float64(max(1, sampled-1)))
-	for _, counted := range t.tallies {
-		counted.endRound()
+	// neighbours would overstate its batches per request. The topics with the least of their share come first.
+	rand.Shuffle(len(cursors), func(i, j int) { cursors[i], cursors[j] = cursors[j], cursors[i] })
+	used := func(c *cursor) float64 { return float64(c.bytes) / float64(c.allowed) }
+	slices.SortStableFunc(cursors, func(a, b *cursor) int { return cmp.Compare(used(a), used(b)) })
+	return cursors[:min(len(cursors), maxCursors)]
+}
+
+// catchUp reads to the end of the round, as far as the budget allows.
+func (r *recorder) catchUp(ctx context.Context, cursors []*cursor) {
+	ctx, cancel := context.WithTimeout(ctx, minSampleTime)
+	defer cancel()
+	for before := int64(-1); r.bytes > before; {
+		before = r.bytes
+		r.poll(ctx, slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return !c.behind() }))
 	}
 }
 
-// read returns the first batches of a partition's last round.
-func (r *recorder) read(ctx context.Context, t *topic, index int, allowed int64) (batches []recordbatch.Batch) {
-	p := &t.partitions[index]
-	for offset := p.end - p.grown; offset < p.end && allowed >= 0; {
-		size := min(max(allowed, minFetchBytes), maxFetchBytes)
-		if r.bytes+size > r.MaxBytes {
-			break
+// poll sends one fetch to each leader.
+func (r *recorder) poll(ctx context.Context, cursors []*cursor) {
+	byLeader := map[int32][]*cursor{}
+	for _, c := range cursors {
+		if leader := c.partition().leader; !c.failed && c.bytes < c.allowed {
+			byLeader[leader] = append(byLeader[leader], c)
 		}
-		data, err := r.fetch(ctx, t, index, offset, int32(size))
-		t.denied = errors.Is(err, kerr.TopicAuthorizationFailed)
-		if err != nil && !t.denied && ctx.Err() == nil {
+	}
+	for leader, own := range byLeader {
+		if r.bytes < r.allowed && ctx.Err() == nil && r.fetch(ctx, leader, own) != nil && ctx.Err() == nil {
 			r.failed++
 		}
-		r.bytes, t.bytes, allowed = r.bytes+int64(len(data)), t.bytes+int64(len(data)), allowed-max(size, int64(len(data)))-1
-		before := offset
-		for batch, rest, err := recordbatch.Next(data); err == nil && offset < p.end; batch, rest, err = recordbatch.Next(rest) {
-			batches, offset = append(batches, batch), batch.NextOffset()
-		}
-		if offset <= before {
-			break
-		}
 	}
-	return batches
 }
 
-// fetch asks a partition's leader for batches. It opens no fetch session.
-func (r *recorder) fetch(ctx context.Context, t *topic, index int, offset int64, size int32) ([]byte, error) {
+// fetch advances the cursors of one leader. It does not wait for records, and opens no fetch session.
+func (r *recorder) fetch(ctx context.Context, leader int32, cursors []*cursor) (failure error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = int32(index), offset, size
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes = size
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	resp, err := req.RequestWith(ctx, r.client.Broker(int(t.partitions[index].leader)))
-	if err == nil && resp.ThrottleMillis > 0 {
+	type key struct {
+		name  string
+		id    [16]byte
+		index int32
+	}
+	req, asked := kmsg.NewPtrFetchRequest(), map[key]*cursor{} // a response has either names or ids
+	req.MaxBytes = int32(min(r.allowed-r.bytes, maxPlainBytes))
+	for _, c := range cursors {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = int32(c.index), c.next, c.size
+		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: c.name, TopicID: c.id, Partitions: []kmsg.FetchRequestTopicPartition{p}})
+		asked[key{name: c.name, index: p.Partition}], asked[key{id: c.id, index: p.Partition}] = c, c
+	}
+	resp, err := req.RequestWith(ctx, r.client.Broker(int(leader)))
+	if err != nil {
+		return err
+	}
+	if resp.ThrottleMillis > 0 {
 		r.throttled++
 	}
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, err
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			c, err := asked[key{t.Topic, t.TopicID, p.Partition}], kerr.ErrorForCode(p.ErrorCode)
+			if c == nil {
+				continue
+			}
+			c.failed, c.denied = err != nil, errors.Is(err, kerr.TopicAuthorizationFailed)
+			if !c.denied {
+				failure = cmp.Or(failure, err)
+			}
+			r.bytes, c.bytes = r.bytes+int64(len(p.RecordBatches)), c.bytes+int64(len(p.RecordBatches))
+			for batch, rest, err := recordbatch.Next(p.RecordBatches); err == nil; batch, rest, err = recordbatch.Next(rest) {
+				c.batches, c.next = append(c.batches, batch), batch.NextOffset()
+			}
+		}
 	}
-	return resp.Topics[0].Partitions[0].RecordBatches, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	return failure
 }
 
-// tallyBatches counts a sample of one partition's last round. Its batches stand for all of that round.
-func (r *recorder) tallyBatches(t *topic, index int, batches []recordbatch.Batch, markers, written moments) {
-	if len(batches) == 0 {
-		return
+// tally counts the samples of a round.
+func (r *recorder) tally(cursors []*cursor) {
+	markers, written := moments{}, moments{}
+	active, sampled := 0, 0
+	for _, c := range cursors {
+		if r.tallyBatches(c, markers, written) {
+			sampled++
+		}
 	}
-	p := &t.partitions[index]
-	covered := max(1, min(p.end, batches[len(batches)-1].NextOffset())-(p.end-p.grown))
-	weight := float64(p.grown) / float64(covered)
-	p.sampled, t.offsets = true, t.offsets+float64(p.grown)
-	open := map[int64]*tally{} // by producer id
+	for _, t := range r.topics {
+		for _, p := range t.partitions {
+			active += int(min(p.grown, 1))
+		}
+	}
+	unseen := float64(active-sampled) / float64(max(1, sampled-1))
+	markers.count(20, unseen, func(t *tally) *company { return &t.inTransaction })
+	written.count(2, unseen, func(t *tally) *company { return &t.inRequest })
+}
+
+// tallyBatches counts the sample of one partition, and reports whether there is any. Its batches stand for all offsets of the round.
+func (r *recorder) tallyBatches(c *cursor, markers, written moments) bool {
+	p, covered := c.partition(), 0.0
+	batches := slices.DeleteFunc(c.batches, func(b recordbatch.Batch) bool { return b.BaseOffset() >= p.end })
+	for _, batch := range batches {
+		covered += float64(batch.Count())
+	}
+	if covered <= 0 || p.grown == 0 {
+		return false
+	}
+	weight := float64(p.grown) / covered
+	p.sampled, c.offsets = true, c.offsets+float64(p.grown)
 	for _, batch := range batches {
 		if batch.IsControl() {
-			markers.add(open[batch.ProducerID()], batch, index, weight)
+			if counted := c.open[batch.ProducerID()]; counted != nil {
+				counted.markers += weight
+				markers.add(counted, batch, c)
+			}
 			continue
 		}
-		c := classOf(batch)
-		counted := cmp.Or(t.tallies[c], newTally())
+		class := classOf(batch)
+		counted := cmp.Or(c.tallies[class], newTally())
 		if counted.add(&r.sampler, batch, weight) != nil {
 			r.unreadable++
 			continue
 		}
-		t.tallies[c] = counted
-		written.add(counted, batch, index, weight)
-		if c.transactional {
-			open[batch.ProducerID()] = counted
+		c.tallies[class] = counted
+		written.add(counted, batch, c)
+		if class.transactional {
+			c.open[batch.ProducerID()] = counted
+		}
+	}
+	return true
+}
+
+// endStage keeps the producers of the stage that has shown the most, so that short-lived producers do not add up.
+func (r *recorder) endStage() {
+	for _, t := range r.topics {
+		for _, counted := range t.tallies {
+			if len(counted.inStage) > len(counted.producers) {
+				counted.producers = counted.inStage
+			}
+			counted.inStage = map[int64]bool{}
 		}
 	}
 }

@@ -22,8 +22,9 @@ const (
 	aloneShare = 0.01
 	// minClassShare is the share of a set's batches below which a class of producers is added to the largest one.
 	minClassShare = 0.01
-	// requestsPerProducer is what a producer without an id is assumed to send in a second, at most.
-	requestsPerProducer = 500
+	// requestsPerProducer is what a producer without an id is assumed to send in a second, at most. A broker may serve
+	// the requests of a connection one by one, so too few connections would limit the replay.
+	requestsPerProducer = 50
 	// assumedBytes is the size of the records of a topic without a sample, and assumedKeys their keys if it is compacted.
 	assumedBytes, assumedKeys = 1000, 10_000
 )
@@ -141,6 +142,14 @@ func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
 		out.Skew = skew
 	}
 	out.Producers = r.producersOf(set)
+	grown, batch := make([]float64, len(r.seconds)), 1.0
+	for _, t := range set {
+		for i, n := range t.grown {
+			grown[i] += n
+		}
+		batch = max(batch, t.load()[0]/max(1, t.load()[1]))
+	}
+	out.Bursts, out.Period = estimateBursts(grown, r.seconds, batch)
 	keysAssumed := false
 	for _, p := range out.Producers {
 		if out.Compacted() && p.Keys == 0 { // such a topic refuses records without a key
@@ -153,34 +162,47 @@ func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
 	return out
 }
 
-// groupsOf returns the members of the groups that read a set. Those of several topics become as many groups as read the mean record.
-func groupsOf(set []*topic) []int {
-	if len(set) == 1 {
-		return slices.SortedFunc(slices.Values(set[0].readers), func(a, b int) int { return cmp.Compare(b, a) })
-	}
-	var copies, weight float64
-	members := 0
+// groupsOf returns the groups that read most of a set. The others become as many groups as read the mean record.
+func groupsOf(set []*topic) (groups []traffic.Group) {
+	reads, weight := map[*group]float64{}, 0.0
 	for _, t := range set {
 		w := 1 + t.load()[2]
-		copies, weight = copies+w*float64(len(t.readers)), weight+w
-		members = max(members, slices.Max(append([]int{0}, t.readers...)))
+		weight += w
+		for _, g := range t.readers {
+			reads[g] += w
+		}
 	}
-	return slices.Repeat([]int{members}, int(math.Round(copies/weight)))
+	copies, other := 0.0, traffic.Group{Percent: 100}
+	for g, w := range reads {
+		copies += w / weight
+		if w <= weight/2 {
+			other.Members = max(other.Members, g.Members)
+			continue
+		}
+		own := g.Group
+		if len(g.topics) == 1 {
+			own.Name = ""
+		}
+		groups = append(groups, own)
+	}
+	slices.SortFunc(groups, func(a, b traffic.Group) int { return cmp.Compare(b.String(), a.String()) })
+	return append(groups, slices.Repeat([]traffic.Group{other}, max(0, int(math.Round(copies))-len(groups)))...)
 }
 
 // merged holds one class of the topics of a set.
 type merged struct {
 	class
 	*tally
-	// These add up over the topics. requests counts for the whole recording, and exponent has the weight of the keyed records.
-	requests, keys, exponent float64
+	// These add up over the topics. atOnce is the most batches of a request, and exponent has the weight of the keyed records.
+	atOnce, keys, exponent float64
+	line                   *traffic.Producers
 }
 
 func (m *merged) add(t *topic, counted *tally) {
 	m.sums.add(counted.sums, t.scale())
 	m.sizes.merge(counted.sizes, t.scale())
 	m.batchSizes.merge(counted.batchSizes, t.scale())
-	maps.Copy(m.inRound, counted.producers)
+	maps.Copy(m.producers, counted.producers)
 	atOnce := 1.0
 	if len(counted.keys) > 0 {
 		var shares []float64
@@ -193,11 +215,9 @@ func (m *merged) add(t *topic, counted *tally) {
 		}
 		keys, exponent := estimateKeys(counted.keys)
 		m.keys, m.exponent = m.keys+keys*float64(len(t.partitions))/max(sampled, 1), m.exponent+exponent*counted.keyed*t.scale()
-		if m.idempotent { // the usual client without ids is librdkafka, which sends one batch in a request
-			atOnce = min(batchesAtOnce(counted.batchKeys/counted.batches, shares), 1+counted.companions/counted.batches)
-		}
+		atOnce = batchesAtOnce(counted.batchKeys/counted.batches, shares)
 	}
-	m.requests += counted.batches * t.scale() / atOnce
+	m.atOnce += atOnce
 }
 
 func (r *recorder) producersOf(set []*topic) (all []*traffic.Producers) {
@@ -218,21 +238,18 @@ func (r *recorder) producersOf(set []*topic) (all []*traffic.Producers) {
 			all[0].Rate += m.records / r.elapsed.Seconds()
 			continue
 		}
-		all = append(all, m.describe(r.elapsed.Seconds()))
+		m.line = m.describe(r.elapsed.Seconds())
+		all, r.lines = append(all, m.line), append(r.lines, m)
 	}
 	return all
 }
 
 func (m *merged) describe(seconds float64) *traffic.Producers {
 	p := traffic.NewProducers()
-	p.Count = cmp.Or(len(m.inRound), int(math.Ceil(m.requests/seconds/requestsPerProducer)))
-	p.Rate, p.Size, p.Batch, p.Request = m.records/seconds, m.sizes.summary(), m.batchSizes.summary(), m.batches/m.requests
+	p.Rate, p.Size, p.Batch = m.records/seconds, m.sizes.summary(), m.batchSizes.summary()
 	p.Codec, p.Ratio, p.Idempotent = m.codec.String(), m.plain/m.packed, m.idempotent && !m.transactional
 	for i := range p.Size {
 		p.Size[i].Value = math.Round(p.Size[i].Value)
-	}
-	if m.transactional { // without a marker in the sample, a transaction is at least as long as a round
-		p.Transaction = m.records / cmp.Or(m.transactions, float64(rounds*p.Count))
 	}
 	if m.keyed > m.records/2 {
 		p.Keys, p.KeySize = int(math.Round(min(m.keys, maxDistinctKeys))), max(1, int(math.Round(m.keyBytes/m.keyed)))
@@ -242,6 +259,41 @@ func (m *merged) describe(seconds float64) *traffic.Producers {
 		p.Headers, p.HeaderSize = m.headers/m.records, max(1, int(math.Round(m.headBytes/m.headers)))
 	}
 	return p
+}
+
+// describeClients finds the lines that have the same producers, and gives them their count, requests and transactions.
+func (r *recorder) describeClients() {
+	var clients [][]*merged
+	for _, m := range r.lines {
+		i := slices.IndexFunc(clients, func(lines []*merged) bool {
+			return lines[0].transactional == m.transactional && (lines[0].sharesProducers(m.tally) || m.sharesProducers(lines[0].tally))
+		})
+		if i < 0 {
+			i, clients = len(clients), append(clients, nil)
+		}
+		clients[i] = append(clients[i], m)
+	}
+	for i, lines := range clients {
+		sum, atOnce := newTally(), 0.0
+		for _, m := range lines {
+			sum.merge(m.tally)
+			atOnce += m.atOnce
+		}
+		// Batches without an id have no company. Their usual client is librdkafka, which sends one batch in a request.
+		request := min(atOnce, sum.inRequest.size())
+		count := cmp.Or(len(sum.producers), int(math.Ceil(sum.batches/r.elapsed.Seconds()/requestsPerProducer)))
+		// Without a marker in the sample, a transaction is at least as long as a stage.
+		commits := cmp.Or(sum.markers/sum.inTransaction.size(), float64(stages*count))
+		for _, m := range lines {
+			m.line.Count, m.line.Request = min(count, traffic.MaxClients), request
+			if m.transactional {
+				m.line.Transaction = sum.records / commits
+			}
+			if len(lines) > 1 {
+				m.line.Name = fmt.Sprint("p", i+1)
+			}
+		}
+	}
 }
 
 // file returns the scenario.
@@ -261,6 +313,7 @@ func (r *recorder) file() (string, error) {
 		}
 		all = append(all, r.describe(name, set))
 	}
+	r.describeClients()
 	if r.keyless > 0 {
 		notes = append(notes, fmt.Sprintf("Not seen: the keys of %d compacted topic(s); %d are assumed.", r.keyless, assumedKeys))
 	}
@@ -280,7 +333,7 @@ func (r *recorder) file() (string, error) {
 	for _, line := range all.Lines() {
 		fmt.Fprintf(&b, "%-9s %s\n", line[0], strings.Join(line[1:], " "))
 	}
-	b.WriteString(runLines)
+	fmt.Fprintf(&b, runLines, all.WholePeriods(30*time.Second))
 	if slices.ContainsFunc(all, func(t *traffic.Topics) bool { return len(t.Groups) > 0 && len(t.Producers) > 0 && !t.Transactional() }) {
 		b.WriteString(consumerLines)
 	}
@@ -290,7 +343,7 @@ func (r *recorder) file() (string, error) {
 
 const (
 	runLines = `
-least     30s
+least     %v
 temporary
 run       load e2e
 show      produce.p99
@@ -324,8 +377,10 @@ func (r *recorder) notes() []string {
 		count(&recompressed, t.config["compression.type"] != "")
 	}
 	notes := []string{
-		"Not seen: acks; all is assumed. The batches of a request are estimated from their keys and times.",
-		"Not seen: consumers without a group, and topics or groups that the user may not describe. Groups are assumed to keep up.",
+		"Not seen: acks; all is assumed. The batches of a request, and the partitions of a transaction, are estimated from keys and times.",
+		"Not seen: consumers without a group, and topics or groups that the user may not describe.",
+		"Not seen: the settings of consumers, and offsets that transactions commit; the groups of a replay commit every second.",
+		fmt.Sprintf("Not seen: peaks that are shorter than %.2g s.", r.elapsed.Seconds()/float64(max(1, len(r.seconds)))),
 	}
 	add := func(n int, format string, args ...any) {
 		if n > 0 {
@@ -333,7 +388,7 @@ func (r *recorder) notes() []string {
 		}
 	}
 	add(r.missed, "%d of %d rounds, in which the cluster did not respond or the topics were gone; "+
-		"the rates are means up to the last round that was seen", rounds)
+		"the rates are means up to the last round that was seen", r.rounds)
 	add(denied, "the records of %d topic(s), which the user may not read; single uncompressed records of %d bytes are assumed", assumedBytes)
 	add(unsampled, "the records of %d topic(s), which were deleted at once, or exceed the time or --max-bytes; "+
 		"those of a topic with a similar rate are assumed, or else records of %d bytes", assumedBytes)
@@ -348,6 +403,7 @@ func (r *recorder) notes() []string {
 	add(unconfigured, "the settings of %d topic(s), which need DescribeConfigs; the defaults are assumed")
 	add(r.unlisted, "the end of a partition, %d time(s); its rate may be too low")
 	add(r.groups, "the members of %d group(s), which could not be described")
+	add(r.unmoved, "the progress of %d group(s), which committed nothing new; they are assumed to keep up")
 	add(r.memberless, "the consumers of %d group(s) that only show their commits; one is assumed")
 	if r.groupsErr {
 		notes = append(notes, "Not seen: some groups, because the list of groups has failed or is too long.")

@@ -1,6 +1,8 @@
 package record
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +25,7 @@ func withSample(t *testing.T, to *topic, valueBytes int) *topic {
 	if err != nil {
 		t.Fatal(err)
 	}
-	new(recorder).tallyBatches(to, 0, []recordbatch.Batch{batch}, moments{}, moments{})
+	new(recorder).tallyBatches(&cursor{topic: to, batches: []recordbatch.Batch{batch}}, moments{}, moments{})
 	return to
 }
 
@@ -49,6 +51,27 @@ func TestTopicsWithoutASample(t *testing.T) {
 		}
 		if _, err := traffic.ParseArgs(traffic.Traffic{set}.Args()); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestBursts(t *testing.T) {
+	burst := append([]float64{6000}, make([]float64, 14)...)
+	for want, grown := range map[string][]float64{
+		"6000:6.67,0:93.3 15": slices.Repeat(burst, 4), "1100:25,100:75 4": slices.Repeat([]float64{100, 1100, 100, 100}, 2),
+		" 0": {3, 0, 9, 1, 2},
+	} {
+		if got := fmt.Sprint(estimateBursts(grown, slices.Repeat([]float64{1}, len(grown)), 1)); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestAGroupThatFallsBehind(t *testing.T) {
+	r := &recorder{elapsed: time.Minute}
+	for read, want := range map[float64]float64{400: 40, 920: 100, 1100: 100, 0: 100} {
+		if got := r.percentRead(read, 1000); got != want {
+			t.Errorf("%v of 1000 records: %v %%", read, got)
 		}
 	}
 }

@@ -23,14 +23,13 @@ func classOf(b recordbatch.Batch) class {
 
 // sums holds what adds up over batches and over topics. Each batch counts with the weight of its sample.
 type sums struct {
-	records, batches   float64
-	plain, packed      float64 // bytes of the records, before and after compression
-	keyed, keyBytes    float64
-	headers, headBytes float64
-	batchKeys          float64 // the distinct keys of each batch
-	transactions       float64
-	// companions adds up, for each batch with a producer id, the others that its producer may have sent at the same time.
-	companions float64
+	records, batches         float64
+	plain, packed            float64 // bytes of the records, before and after compression
+	keyed, keyBytes          float64
+	headers, headBytes       float64
+	batchKeys                float64 // the distinct keys of each batch
+	markers                  float64 // that end transactions
+	inRequest, inTransaction company // of the batches with a producer id, and of the markers
 }
 
 func (s *sums) add(other sums, weight float64) {
@@ -38,8 +37,9 @@ func (s *sums) add(other sums, weight float64) {
 	s.plain, s.packed = s.plain+weight*other.plain, s.packed+weight*other.packed
 	s.keyed, s.keyBytes = s.keyed+weight*other.keyed, s.keyBytes+weight*other.keyBytes
 	s.headers, s.headBytes = s.headers+weight*other.headers, s.headBytes+weight*other.headBytes
-	s.batchKeys, s.transactions = s.batchKeys+weight*other.batchKeys, s.transactions+weight*other.transactions
-	s.companions += weight * other.companions
+	s.batchKeys, s.markers = s.batchKeys+weight*other.batchKeys, s.markers+weight*other.markers
+	s.inRequest.add(other.inRequest, weight)
+	s.inTransaction.add(other.inTransaction, weight)
 }
 
 // tally holds the sampled batches of one class of a topic.
@@ -47,13 +47,14 @@ type tally struct {
 	sums
 	sizes, batchSizes histogram
 	// keys counts the records of each key's hash, without weights.
-	keys map[uint64]int32
-	// producers holds the ids of the round that has shown the most, so that short-lived producers do not add up.
-	producers, inRound map[int64]bool
+	keys               map[uint64]int32
+	producers, inStage map[int64]bool // ids; see endStage
 }
 
 func newTally() *tally {
-	return &tally{sizes: histogram{}, batchSizes: histogram{}, keys: map[uint64]int32{}, inRound: map[int64]bool{}}
+	return &tally{
+		sizes: histogram{}, batchSizes: histogram{}, keys: map[uint64]int32{}, producers: map[int64]bool{}, inStage: map[int64]bool{},
+	}
 }
 
 // add counts a batch. After an error, only some sizes and keys of it are counted.
@@ -79,7 +80,7 @@ func (t *tally) add(s *sampler, b recordbatch.Batch, weight float64) error {
 		}
 		hash := maphash.Bytes(s.seed, r.Key)
 		one.keyed, one.keyBytes = one.keyed+1, one.keyBytes+float64(len(r.Key))
-		if len(distinct) < maxPartitionsInRound { // more tell nothing new about the requests
+		if len(distinct) < 32 { // more tell nothing new about the requests
 			distinct[hash] = true
 		}
 		t.countKey(s, hash)
@@ -91,7 +92,7 @@ func (t *tally) add(s *sampler, b recordbatch.Batch, weight float64) error {
 	t.sums.add(one, weight)
 	t.batchSizes.add(one.records, weight)
 	if b.ProducerID() >= 0 {
-		t.inRound[b.ProducerID()] = true
+		t.inStage[b.ProducerID()] = true
 	}
 	return nil
 }
@@ -105,13 +106,6 @@ func (t *tally) countKey(s *sampler, hash uint64) {
 	if t.keys[hash]++; t.keys[hash] == 1 {
 		s.keysLeft--
 	}
-}
-
-func (t *tally) endRound() {
-	if len(t.inRound) > len(t.producers) {
-		t.producers = t.inRound
-	}
-	t.inRound = map[int64]bool{}
 }
 
 // sharesProducers reports whether most producers of other are producers of t too.

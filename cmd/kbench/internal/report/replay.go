@@ -12,7 +12,7 @@ import (
 type Replayed struct {
 	Name string `json:"name"`
 	File Shape  `json:"file"`
-	// Records and Batches have been written. Plain and Packed are their bytes before and after compression.
+	// Records and Batches have been acknowledged. Plain and Packed are their bytes before and after compression.
 	Records int64 `json:"records"`
 	Batches int64 `json:"batches"`
 	Plain   int64 `json:"plain_bytes"`
@@ -20,14 +20,18 @@ type Replayed struct {
 	// Generated counts the records that were due, and ValueBytes the bytes of their values.
 	Generated  int64 `json:"generated"`
 	ValueBytes int64 `json:"value_bytes"`
+	// Commits counts each committed transaction by the share that those records have in it.
+	Commits float64 `json:"commits,omitempty"`
 }
 
 // Shape holds the means by which generated traffic is compared with its file.
 type Shape struct {
-	Rate  float64 `json:"records_per_second"`
-	Size  float64 `json:"value_bytes"`
-	Batch float64 `json:"batch_records"`
-	Ratio float64 `json:"compression_ratio"`
+	Rate          float64 `json:"records_per_second"`
+	Size          float64 `json:"value_bytes"`
+	Batch         float64 `json:"batch_records"`
+	Ratio         float64 `json:"compression_ratio"`
+	Commits       float64 `json:"commits_per_second,omitempty"`
+	transactional bool    // of a shape in percent
 }
 
 const (
@@ -40,8 +44,6 @@ const (
 // The kinds of the warnings about generated traffic. Only the first prevents a verdict.
 const (
 	UnlikeTheFile = "unlike the file"
-	// largerBatches means that the client has only joined batches. That is an effect of a slow cluster, which an application would see too.
-	largerBatches = "larger batches"
 	smallLine     = "a small line differs"
 )
 
@@ -53,12 +55,19 @@ func (s Shape) percentOf(file Shape) Shape {
 		}
 		return 100 * got / want
 	}
-	return Shape{percent(s.Rate, file.Rate), percent(s.Size, file.Size), percent(s.Batch, file.Batch), percent(s.Ratio, file.Ratio)}
+	return Shape{
+		percent(s.Rate, file.Rate), percent(s.Size, file.Size), percent(s.Batch, file.Batch), percent(s.Ratio, file.Ratio),
+		percent(s.Commits, file.Commits), file.Commits > 0,
+	}
 }
 
 func (s Shape) inPercent() string {
-	return fmt.Sprintf("rate %.0f %%, value size %.0f %%, records per batch %.0f %%, compression ratio %.0f %%",
+	text := fmt.Sprintf("rate %.0f %%, value size %.0f %%, records per batch %.0f %%, compression ratio %.0f %%",
 		s.Rate, s.Size, s.Batch, s.Ratio)
+	if s.transactional {
+		text += fmt.Sprintf(", commits %.0f %%", s.Commits)
+	}
+	return text
 }
 
 // Closeness compares the sum of some lines, which were measured for so many seconds, with their file. It returns false if they have
@@ -75,9 +84,9 @@ func Closeness(lines []Replayed, seconds float64) (percent Shape, ok bool) {
 	}
 	got := Shape{
 		float64(sent.Records) / seconds, float64(sent.ValueBytes) / float64(sent.Generated), float64(sent.Records) / float64(sent.Batches),
-		float64(sent.Plain) / float64(sent.Packed),
+		float64(sent.Plain) / float64(sent.Packed), sent.Commits / seconds, false,
 	}
-	return got.percentOf(Shape{rate, bytes / rate, rate / batches, float64(sent.Plain) / packed}), true
+	return got.percentOf(Shape{rate, bytes / rate, rate / batches, float64(sent.Plain) / packed, sent.File.Commits, false}), true
 }
 
 // DescribeCloseness is Closeness in words, or "".
@@ -88,15 +97,16 @@ func DescribeCloseness(lines []Replayed, seconds float64) string {
 	return ""
 }
 
-func (l *Replayed) add(other Replayed) {
-	l.File.Rate += other.File.Rate
+// Add adds the rates and counts of another line.
+func (l *Replayed) Add(other Replayed) {
+	l.File.Rate, l.File.Commits, l.Commits = l.File.Rate+other.File.Rate, l.File.Commits+other.File.Commits, l.Commits+other.Commits
 	l.Records, l.Batches, l.Plain, l.Packed = l.Records+other.Records, l.Batches+other.Batches, l.Plain+other.Plain, l.Packed+other.Packed
 	l.Generated, l.ValueBytes = l.Generated+other.Generated, l.ValueBytes+other.ValueBytes
 }
 
 func sumOfLines(lines []Replayed) (sum Replayed) {
 	for _, l := range lines {
-		sum.add(l)
+		sum.Add(l)
 	}
 	return sum
 }
@@ -105,7 +115,7 @@ func sumOfLines(lines []Replayed) (sum Replayed) {
 func addReplayed(sum, other []Replayed) []Replayed {
 	for _, l := range other {
 		if i := slices.IndexFunc(sum, func(own Replayed) bool { return own.Name == l.Name }); i >= 0 {
-			sum[i].add(l)
+			sum[i].Add(l)
 		} else {
 			sum = append(sum, l)
 		}
@@ -131,63 +141,47 @@ func Far(percent float64) bool { return math.Abs(percent-100) > nearPercent }
 // WarnOfOtherTraffic names the busiest line that is far from the file, or else the sum if that is. It replaces the warnings of
 // workers, whose shares may be far although their sum is not.
 func (r *Result) WarnOfOtherTraffic() {
-	hasKind := func(kind string) func(string) bool {
-		return func(warning string) bool { return strings.HasPrefix(warning, kind) }
-	}
-	r.Warnings = slices.Clone(r.Warnings)
-	for _, kind := range []string{UnlikeTheFile, largerBatches, smallLine} {
-		r.Warnings = slices.DeleteFunc(r.Warnings, hasKind(kind))
-	}
-	warn := func(kind, text string) {
-		if kind != "" && !slices.ContainsFunc(r.Warnings, hasKind(kind)) {
-			r.Warn("%s: %s", kind, text)
-		}
-	}
+	r.Warnings = slices.DeleteFunc(slices.Clone(r.Warnings), func(w string) bool {
+		return strings.HasPrefix(w, UnlikeTheFile) || strings.HasPrefix(w, smallLine)
+	})
 	var unlike []Replayed
 	for _, l := range r.Replay {
-		if l.File.Rate/l.File.Batch*r.MeasuredSeconds < enoughBatches {
-			continue
-		}
-		if kind, text := r.difference(l.Name, l); kind == UnlikeTheFile {
+		if l.File.Rate/l.File.Batch*r.MeasuredSeconds >= enoughBatches && r.difference(l.Name, l) != "" {
 			unlike = append(unlike, l)
-		} else {
-			warn(kind, text)
 		}
 	}
 	if len(unlike) > 0 {
 		busiest := slices.MaxFunc(unlike, func(a, b Replayed) int { return cmp.Compare(a.File.Rate, b.File.Rate) })
-		kind, text := r.difference(busiest.Name, busiest)
-		records, bytes := fileTraffic(unlike)
-		if allRecords, allBytes := fileTraffic(r.Replay); records < smallShare*allRecords && bytes <= smallShare*allBytes {
-			kind = smallLine
-		}
+		text := r.difference(busiest.Name, busiest)
 		if len(unlike) > 1 {
 			text += fmt.Sprintf("; %d lines differ", len(unlike))
 		}
-		warn(kind, text)
+		records, bytes := fileTraffic(unlike)
+		if allRecords, allBytes := fileTraffic(r.Replay); records >= smallShare*allRecords || bytes > smallShare*allBytes {
+			r.Warn("%s: %s", UnlikeTheFile, text)
+			return
+		}
+		r.Warn("%s: %s", smallLine, text)
 	}
-	warn(r.difference("the sum", r.Replay...))
+	if text := r.difference("the sum", r.Replay...); text != "" {
+		r.Warn("%s: %s", UnlikeTheFile, text)
+	}
 }
 
-// difference says how the sum of some lines differs from the file. kind is "" if it is near.
-func (r *Result) difference(name string, lines ...Replayed) (kind, text string) {
+// difference says how the sum of some lines differs from the file. It is "" if the sum is near.
+func (r *Result) difference(name string, lines ...Replayed) string {
 	p, ok := Closeness(lines, r.MeasuredSeconds)
 	due := sumOfLines(lines)
 	switch {
 	case !ok && due.File.Rate > 0 && r.MeasuredSeconds > 0:
-		return UnlikeTheFile, name + " has written no batch"
-	case !ok || !slices.ContainsFunc([]float64{p.Rate, p.Size, p.Batch, p.Ratio}, Far):
-		return "", ""
-	}
-	text = name + " has " + p.inPercent()
-	switch {
-	case p.Batch > 100+nearPercent && !Far(p.Rate) && !Far(p.Size) && p.Ratio >= 100-nearPercent: // larger batches also compress better
-		return largerBatches, text + "; batches grow while a client waits for the cluster"
+		return name + " has written no batch"
+	case !ok || !slices.ContainsFunc([]float64{p.Rate, p.Size, p.Batch, p.Ratio, p.Commits}, Far):
+		return ""
 	case r.Overloaded: // it has not counted all records that were due
 	case Far(100*float64(due.Generated)/r.MeasuredSeconds/due.File.Rate) || Far(p.Size): // not what a slow cluster has left unwritten
-		text += "; rare batches and rare sizes need a longer --duration"
+		return name + " has " + p.inPercent() + "; bursts, rare batches and rare sizes need a longer --duration"
 	}
-	return UnlikeTheFile, text
+	return name + " has " + p.inPercent()
 }
 
 // fileTraffic returns what the lines are to send per second.

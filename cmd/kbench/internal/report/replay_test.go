@@ -13,6 +13,8 @@ func TestWarningsOfOtherTraffic(t *testing.T) {
 			Generated: records, ValueBytes: records,
 		}
 	}
+	committing := line(2000, 200)
+	committing.File.Commits, committing.Commits = 30, 180
 	for name, tt := range map[string]struct {
 		lines []Replayed
 		want  []string
@@ -24,8 +26,9 @@ func TestWarningsOfOtherTraffic(t *testing.T) {
 		"small lines that cancel out": {slices.Repeat([]Replayed{line(1000, 100), line(3000, 300)}, 6), []string{UnlikeTheFile}},
 		"a silent line":               {append(slices.Repeat([]Replayed{line(2000, 200)}, 8), line(0, 0)), []string{UnlikeTheFile}},
 		"a large line":                {append(slices.Repeat([]Replayed{line(2000, 200)}, 8), line(1000, 100)), []string{UnlikeTheFile}},
-		"joined batches":              {[]Replayed{line(2000, 100)}, []string{"larger batches"}},
-		"joined, and a missing line":  {[]Replayed{line(2000, 100), line(0, 0)}, []string{"larger batches", UnlikeTheFile}},
+		"joined batches":              {[]Replayed{line(2000, 100)}, []string{UnlikeTheFile}},
+		"joined, and a missing line":  {[]Replayed{line(2000, 100), line(0, 0)}, []string{UnlikeTheFile}},
+		"many commits":                {[]Replayed{committing}, []string{UnlikeTheFile}},
 	} {
 		r := &Result{Replay: tt.lines, MeasuredSeconds: 1, Warnings: []string{UnlikeTheFile + ": in one of several workers"}}
 		r.WarnOfOtherTraffic()
