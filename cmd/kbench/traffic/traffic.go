@@ -107,16 +107,15 @@ func (t *Topics) When(steady float64) float64 {
 	return t.Period * periods
 }
 
-// WholePeriods rounds a duration up to a multiple of the longest period of bursts, so that it has the mean rates.
+// WholePeriods lengthens a duration until it holds whole periods of all bursts, within a tenth, so that it has the mean rates.
 func (all Traffic) WholePeriods(d time.Duration) time.Duration {
-	longest := 0.0
 	for _, t := range all {
-		longest = max(longest, t.Period)
+		const rounding = 1e-6
+		if periods := d.Seconds() / t.Period; t.Period > 0 && math.Ceil(periods-rounding) > 1.1*periods {
+			return all.WholePeriods(time.Duration(math.Ceil(periods) * t.Period * float64(time.Second)))
+		}
 	}
-	if longest == 0 {
-		return d
-	}
-	return time.Duration(math.Ceil(d.Seconds()/longest) * longest * float64(time.Second)).Round(time.Millisecond)
+	return d
 }
 
 // Totals holds the sums of a Traffic.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // eachSeed runs a check with random numbers that repeat.
@@ -201,5 +202,11 @@ func TestBurstsKeepTheMeanRate(t *testing.T) {
 		if got := set.When(steady); math.Abs(got-want) > 1e-9 {
 			t.Errorf("second %v becomes %v, want %v", steady, got, want)
 		}
+	}
+}
+
+func TestWholePeriods(t *testing.T) {
+	if got := (Traffic{{}, {Period: 30}, {Period: 20}}).WholePeriods(10 * time.Second); got != time.Minute {
+		t.Error(got)
 	}
 }

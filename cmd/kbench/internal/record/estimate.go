@@ -100,8 +100,8 @@ func batchesAtOnce(keysPerBatch float64, shares []float64) float64 {
 }
 
 // estimateBursts fits two rates to the offsets that some rounds have got: the highest, and that between the bursts. It returns nil if
-// no round is well above the mean, by more than chance explains for batches of that size.
-func estimateBursts(grown, seconds []float64, batch float64) (rates traffic.Distribution, period float64) {
+// no round is well above the mean, by more records than chance explains.
+func estimateBursts(grown, seconds []float64) (rates traffic.Distribution, period float64) {
 	var all, elapsed, inBursts, burstTime, peak, bursts float64
 	for i, n := range grown {
 		all, elapsed = all+n, elapsed+seconds[i]
@@ -109,7 +109,7 @@ func estimateBursts(grown, seconds []float64, batch float64) (rates traffic.Dist
 	wasHigh := false
 	for i, n := range grown {
 		usual := all / elapsed * seconds[i]
-		high := n > 1.5*usual+5*math.Sqrt(batch*max(usual, batch))
+		high := n > 1.5*usual+50
 		if high {
 			inBursts, burstTime, peak = inBursts+n, burstTime+seconds[i], max(peak, n/seconds[i])
 		}
@@ -123,7 +123,8 @@ func estimateBursts(grown, seconds []float64, batch float64) (rates traffic.Dist
 	}
 	base := (all - inBursts) / (elapsed - burstTime)
 	percent := 100 * (all/elapsed - base) / (peak - base)
-	return traffic.Distribution{{Value: peak, Weight: percent}, {Value: base, Weight: 100 - percent}}, elapsed / bursts
+	rates = traffic.Distribution{{Value: peak, Weight: percent}, {Value: base, Weight: 100 - percent}}
+	return rates, max(1, math.Round(elapsed/bursts))
 }
 
 // maxDistinctKeys stands for keys that hardly ever repeat.

@@ -142,14 +142,13 @@ func (r *recorder) describe(name string, set []*topic) *traffic.Topics {
 		out.Skew = skew
 	}
 	out.Producers = r.producersOf(set)
-	grown, batch := make([]float64, len(r.seconds)), 1.0
+	grown := make([]float64, len(r.seconds))
 	for _, t := range set {
 		for i, n := range t.grown {
 			grown[i] += n
 		}
-		batch = max(batch, t.load()[0]/max(1, t.load()[1]))
 	}
-	out.Bursts, out.Period = estimateBursts(grown, r.seconds, batch)
+	out.Bursts, out.Period = estimateBursts(grown, r.seconds)
 	keysAssumed := false
 	for _, p := range out.Producers {
 		if out.Compacted() && p.Keys == 0 { // such a topic refuses records without a key
@@ -377,7 +376,8 @@ func (r *recorder) notes() []string {
 		count(&recompressed, t.config["compression.type"] != "")
 	}
 	notes := []string{
-		"Not seen: acks; all is assumed. The batches of a request, and the partitions of a transaction, are estimated from keys and times.",
+		"Not seen: acks; all is assumed. Transactions are counted by the times of their markers.",
+		"Not seen: the batches of a request; they are estimated from keys and times. For librdkafka, request=1 is right.",
 		"Not seen: consumers without a group, and topics or groups that the user may not describe.",
 		"Not seen: the settings of consumers, and offsets that transactions commit; the groups of a replay commit every second.",
 		fmt.Sprintf("Not seen: peaks that are shorter than %.2g s.", r.elapsed.Seconds()/float64(max(1, len(r.seconds)))),

@@ -61,7 +61,7 @@ func TestBursts(t *testing.T) {
 		"6000:6.67,0:93.3 15": slices.Repeat(burst, 4), "1100:25,100:75 4": slices.Repeat([]float64{100, 1100, 100, 100}, 2),
 		" 0": {3, 0, 9, 1, 2},
 	} {
-		if got := fmt.Sprint(estimateBursts(grown, slices.Repeat([]float64{1}, len(grown)), 1)); got != want {
+		if got := fmt.Sprint(estimateBursts(grown, slices.Repeat([]float64{1}, len(grown)))); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
