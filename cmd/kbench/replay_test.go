@@ -370,6 +370,11 @@ producers name=p rate=20 size=100 request=2 transaction=8 codec=lz4 ratio=1.2
 			if resp, err := older.RequestWith(t.Context(), f.client(t)); err != nil || resp.ErrorCode != 0 {
 				t.Fatal(resp, err)
 			}
+			eventually(t, "the broker has the older protocol", func() bool {
+				var e report.Endpoint
+				return (&connection{client: f.client(t), admin: adminOf(t, f.address)}).describe(t.Context(), &e) == nil &&
+					e.Features["transaction.version"] == 1
+			})
 		}
 		r := measured(t, "run", file, "-b", f.address, "--warm-up", "0s", "-d", "1s", "--drain", "5m", "--timeout", "2m")
 		f.mu.Lock()

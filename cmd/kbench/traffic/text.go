@@ -266,7 +266,6 @@ func (all Traffic) checkNames() (err error) {
 
 func (p *Producers) check() error {
 	_, err := wire.ParseCodec(p.Codec)
-	recordBytes := p.Size.Mean() + float64(p.KeySize) + p.Headers*float64(p.HeaderSize)
 	switch {
 	case err != nil:
 		return err
@@ -274,7 +273,7 @@ func (p *Producers) check() error {
 		return fmt.Errorf("count must be 1 to %d", MaxClients)
 	case p.Rate <= 0 || len(p.Size) == 0:
 		return errors.New("producers need a rate above 0, and a size")
-	case p.Size.Max() > maxValueBytes || p.Batch.Max() > maxBatch || p.Batch.Max()*recordBytes > maxBatchBytes:
+	case p.Size.Max() > maxValueBytes || p.Batch.Max() > maxBatch || p.Batch.Max()*p.RecordBytes() > maxBatchBytes:
 		return fmt.Errorf("a value may have %d bytes, and a batch %d records or %d bytes", maxValueBytes, maxBatch, maxBatchBytes)
 	case slices.ContainsFunc(p.Batch, func(b Bucket) bool { return b.Value < 1 }) || p.Request < 1 || p.Ratio == 0:
 		return errors.New("batch and request must be at least 1, and ratio above 0")

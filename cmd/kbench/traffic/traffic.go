@@ -76,6 +76,11 @@ func (t *Topics) MaxMessageBytes() int {
 // Compacted reports whether the topics are compacted, and so refuse records without a key.
 func (t *Topics) Compacted() bool { return strings.Contains(t.Config["cleanup.policy"], "compact") }
 
+// RecordBytes returns the mean bytes of a value with its key and headers.
+func (p *Producers) RecordBytes() float64 {
+	return p.Size.Mean() + float64(p.KeySize) + p.Headers*float64(p.HeaderSize)
+}
+
 // batchBytes returns a size in which the producers' largest batch fits before compression, unless no request could hold it.
 func (p *Producers) batchBytes() int {
 	const usual, most = 1_000_000, 96 << 20 // Kafka accepts requests of 100 MiB

@@ -156,13 +156,16 @@ func (p *replayer) schedule(ctx context.Context, send func([]batch)) {
 
 // request returns the batches of the next request. What it lacks of the mean number is left to the next one.
 func (p *replayer) request(due int64) (batches []batch) {
-	for p.owed = min(p.owed, p.Request) + p.Request; p.owed >= 1; p.owed-- {
+	const enoughBytes = 32 << 20 // Kafka accepts requests of 100 MiB
+	p.owed = min(p.owed, p.Request) + p.Request
+	for bytes := 0.0; p.owed >= 1 && bytes < enoughBytes; p.owed-- {
 		l, next := p.first()
 		if next == p.m.Window.End || len(l.sizes) == l.turns.Len() {
 			break
 		}
 		n := l.generator.batch.next()
 		l.sizes, l.steady = append(l.sizes, n), l.steady+float64(n)/l.rate
+		bytes += float64(n) * l.Producers.RecordBytes()
 	}
 	for _, l := range p.lanes {
 		l.turns.assign(l.sizes, func(partition, size int) { batches = append(batches, p.encode(l, partition, size, due)) })

@@ -53,3 +53,10 @@ func TestRequestsSpanTopics(t *testing.T) {
 		t.Errorf("%d requests with %v", requests, batches)
 	}
 }
+
+func TestReplayBoundsItsRequests(t *testing.T) {
+	p := replaying(t, 1, time.Hour, "topics;t;partitions=200", "producers;rate=1000;size=1MiB;request=200")
+	if n := len(p.request(0)); n != 32 {
+		t.Errorf("a request has %d MiB", n)
+	}
+}

@@ -111,7 +111,7 @@ func (p *replayer) transactions(ctx context.Context) {
 	var running sync.WaitGroup
 	var open *transaction
 	var records float64 // past the last full transaction, so that the mean stays when a request does not fit
-	requestBytes := p.Request * p.Batch.Mean() * (1 + p.Size.Mean())
+	requestBytes := p.Request * p.Batch.Mean() * p.RecordBytes()
 	queue := int(min(maxOutstanding, maxQueuedBytes/maxIdentities/float64(p.Count)/requestBytes))
 	p.schedule(ctx, func(batches []batch) {
 		if open == nil {
