@@ -91,10 +91,8 @@ func runCompact(cmd *cobra.Command, common *commonOptions, o *compactOptions) er
 	if err != nil {
 		return fmt.Errorf("fill topic %s: %w", common.Topic, err)
 	}
-	select {
-	case <-cmd.Context().Done():
+	if pace.Sleep(cmd.Context(), common.WarmUp) != nil {
 		return errInterrupted
-	case <-time.After(common.WarmUp):
 	}
 	if err := s.compact(r); err != nil {
 		return err

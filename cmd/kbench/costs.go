@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"kserver/cmd/kbench/internal/load"
@@ -20,24 +23,26 @@ const memoryInterval = 250 * time.Millisecond
 type costs struct {
 	pid   int  // of the broker, 0 for none
 	local bool // the broker runs on this machine
-	w     load.Window
-	quit  chan struct{}
-	done  chan struct{}
+	quit  context.CancelFunc
+	done  sync.WaitGroup
 
-	// Owned by the goroutine until done is closed.
-	from, to             int64
-	brokerFrom, brokerTo process.Usage
-	clientFrom, clientTo time.Duration
-	allFrom, allTo       process.MachineTime
-	quotasFrom, quotasTo machine.Quotas // of this process
-	othersFrom, othersTo process.All    // nil unless the broker is local
-	compiler             process.Compiler
-	disks                process.Disks // with the broker's files
-	readFrom, readTo     int64
-	wroteFrom, wroteTo   int64
-	rssSum, rssMax       int64
-	samples              int64
-	err                  error
+	// Owned by the goroutine until it is done.
+	from, to                reading
+	compiler                process.Compiler
+	disks                   process.Disks // with the broker's files
+	rssSum, rssMax, samples int64
+	err                     error
+}
+
+// reading is the usage up to one moment.
+type reading struct {
+	at          int64
+	broker      process.Usage
+	client      time.Duration
+	all         process.MachineTime
+	quotas      machine.Quotas // of this process
+	others      process.All    // nil unless the broker is local
+	read, wrote int64
 }
 
 func (o *commonOptions) checkBrokerPID() error {
@@ -48,107 +53,78 @@ func (o *commonOptions) checkBrokerPID() error {
 }
 
 func startCosts(pid int, local bool, w load.Window) *costs {
-	c := &costs{pid: pid, local: local || pid > 0, w: w, quit: make(chan struct{}), done: make(chan struct{})}
-	go func() {
-		defer close(c.done)
-		c.run()
-	}()
+	ctx, quit := context.WithCancel(context.Background())
+	c := &costs{pid: pid, local: local || pid > 0, quit: quit}
+	c.done.Go(func() { c.run(ctx, w) })
 	return c
 }
 
-func (c *costs) run() {
-	if !c.wait(c.w.From) {
+func (c *costs) run(ctx context.Context, w load.Window) {
+	if pace.SleepUntil(ctx, w.From) != nil {
 		return // ended before anything was measured
 	}
-	c.from = pace.Now()
+	c.from.at = pace.Now()
 	if c.pid > 0 {
 		c.disks = process.DisksOf(c.pid)
 	}
-	c.readFrom, c.wroteFrom = c.transferred()
-	c.quotasFrom, c.othersFrom = machine.ReadQuotas(), c.others()
-	c.brokerFrom, c.clientFrom, c.allFrom = c.sample()
-	for next := c.from; ; {
+	c.readMachine(&c.from)
+	c.sample(&c.from)
+	for next, running := c.from.at, true; running; {
 		next += int64(memoryInterval)
-		running := c.wait(min(next, c.w.End))
-		c.to = pace.Now()
-		c.brokerTo, c.clientTo, c.allTo = c.sample()
-		if !running || c.to >= c.w.End {
-			c.readTo, c.wroteTo = c.transferred()
-			c.quotasTo, c.othersTo = machine.ReadQuotas(), c.others()
-			return
-		}
+		err := pace.SleepUntil(ctx, min(next, w.End))
+		c.to.at = pace.Now()
+		c.sample(&c.to)
+		running = err == nil && c.to.at < w.End
+	}
+	c.readMachine(&c.to)
+}
+
+// readMachine reads what is needed only at both ends of the window.
+func (c *costs) readMachine(r *reading) {
+	var err error
+	r.read, r.wrote, err = c.disks.Transferred()
+	r.quotas, c.err = machine.ReadQuotas(), cmp.Or(c.err, err)
+	if c.local {
+		r.others = process.ReadAll()
 	}
 }
 
-// wait waits until t, and returns false if the run ends first.
-func (c *costs) wait(t int64) bool {
-	timer := time.NewTimer(time.Duration(t - pace.Now()))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-c.quit:
-		return false
-	}
-}
-
-func (c *costs) others() process.All {
-	if !c.local {
-		return nil
-	}
-	return process.ReadAll()
-}
-
-// transferred returns what the disks with the broker's files have read and written.
-func (c *costs) transferred() (read, written int64) {
-	read, written, err := c.disks.Transferred()
-	if c.err == nil {
-		c.err = err
-	}
-	return read, written
-}
-
-func (c *costs) sample() (broker process.Usage, client time.Duration, all process.MachineTime) {
-	client, err := process.Self()
-	all, allErr := process.Machine()
-	err = errors.Join(err, allErr)
+func (c *costs) sample(r *reading) {
+	var clientErr, allErr, brokerErr error
+	r.client, clientErr = process.Self()
+	r.all, allErr = process.Machine()
 	if c.pid > 0 {
-		var brokerErr error
-		if broker, brokerErr = process.Read(c.pid); brokerErr != nil {
-			err = errors.Join(err, fmt.Errorf("--broker-pid: %w", brokerErr))
-		}
-		c.compiler.Observe(broker)
-		c.rssSum += broker.RSSBytes
-		c.rssMax = max(c.rssMax, broker.RSSBytes)
-		c.samples++
+		r.broker, brokerErr = process.Read(c.pid)
+		c.compiler.Observe(r.broker)
+		c.rssSum, c.rssMax, c.samples = c.rssSum+r.broker.RSSBytes, max(c.rssMax, r.broker.RSSBytes), c.samples+1
 	}
-	if c.err == nil {
-		c.err = err
+	if brokerErr != nil {
+		brokerErr = fmt.Errorf("--broker-pid: %w", brokerErr)
 	}
-	return broker, client, all
+	c.err = cmp.Or(c.err, clientErr, allErr, brokerErr)
 }
 
 // stop ends the sampling and stores the usage in the result. The usage of the broker and of other
 // processes is reported only if the broker's process id is known.
 func (c *costs) stop(r *report.Result) error {
-	close(c.quit)
-	<-c.done
-	elapsed := seconds(c.to - c.from)
+	c.quit()
+	c.done.Wait()
+	elapsed := seconds(c.to.at - c.from.at)
 	if elapsed <= 0 || c.err != nil {
 		return c.err
 	}
-	cpu := (c.clientTo - c.clientFrom).Seconds()
+	cpu := (c.to.client - c.from.client).Seconds()
 	r.Client = report.Cost{CPUSeconds: cpu, Cores: cpu / elapsed}
-	stolen := c.allTo.Stolen - c.allFrom.Stolen
-	r.StolenPercent = process.StolenPercent(stolen, time.Duration(c.to-c.from))
-	used := c.allTo.Used - c.allFrom.Used + stolen
-	r.BusyPercent = min(100, 100*used.Seconds()/elapsed/float64(max(c.allTo.CPUs, 1)))
-	if quota := c.quotasTo.Since(c.quotasFrom); quota.Cores > 0 {
+	stolen := c.to.all.Stolen - c.from.all.Stolen
+	r.StolenPercent = process.StolenPercent(stolen, time.Duration(c.to.at-c.from.at))
+	used := c.to.all.Used - c.from.all.Used + stolen
+	r.BusyPercent = min(100, 100*used.Seconds()/elapsed/float64(max(c.to.all.CPUs, 1)))
+	if quota := c.to.quotas.Since(c.from.quotas); quota.Cores > 0 {
 		r.CPUQuota = &quota
 	}
 	notClient := used.Seconds() - cpu
-	others, known := c.othersTo.Since(c.othersFrom)
-	if known && c.othersFrom != nil && c.othersTo != nil {
+	others, known := c.to.others.Since(c.from.others)
+	if known && c.from.others != nil && c.to.others != nil {
 		exact := others.Seconds()
 		r.WholeMachine, notClient = &report.Cost{CPUSeconds: exact, Cores: exact / elapsed}, exact+stolen.Seconds()
 		r.WholeMachine.CompilerSeconds = c.compiler.Time.Seconds()
@@ -156,7 +132,7 @@ func (c *costs) stop(r *report.Result) error {
 	if c.pid == 0 {
 		return nil
 	}
-	a, b := c.brokerFrom, c.brokerTo
+	a, b := c.from.broker, c.to.broker
 	rest := max(0, notClient-(b.CPU()-a.CPU()).Seconds()) / elapsed
 	r.OtherCores = &rest
 	r.Broker = &report.Cost{
@@ -165,7 +141,7 @@ func (c *costs) stop(r *report.Result) error {
 		CompilerSeconds: c.compiler.Time.Seconds(),
 		Cores:           (b.CPU() - a.CPU()).Seconds() / elapsed,
 		RSSBytes:        c.rssSum / c.samples, MaxRSSBytes: c.rssMax, PeakRSSBytes: b.PeakRSSBytes, Threads: b.Threads,
-		WrittenBytes: c.wroteTo - c.wroteFrom, ReadBytes: c.readTo - c.readFrom,
+		WrittenBytes: c.to.wrote - c.from.wrote, ReadBytes: c.to.read - c.from.read,
 	}
 	return nil
 }

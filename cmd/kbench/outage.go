@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/cmd/kbench/internal/load"
+	"kserver/cmd/kbench/internal/pace"
 )
 
 // The real driver retries for ever, so a dead broker would look like a slow one, or like an empty topic.
@@ -39,14 +40,7 @@ func (t *target) watchForOutage(ctx context.Context, meters []*load.Meter, f fun
 
 // awaitOutage returns errOutage, or nil when ctx ends.
 func (t *target) awaitOutage(ctx context.Context, meters []*load.Meter) error {
-	tick := time.NewTicker(outageCheck)
-	defer tick.Stop()
-	for before := int64(0); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for before := int64(0); pace.Sleep(ctx, outageCheck) == nil; {
 		var records int64
 		for _, m := range meters {
 			records += m.Counts().AllRecords
@@ -58,6 +52,7 @@ func (t *target) awaitOutage(ctx context.Context, meters []*load.Meter) error {
 		}
 		before = records
 	}
+	return nil
 }
 
 // serving returns errOutage unless all leaders respond within the timeout, or ctx ends before.

@@ -186,10 +186,8 @@ func (t *target) coordinator(ctx context.Context, group string) (string, error) 
 		if err == nil {
 			return net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), nil
 		}
-		select {
-		case <-ctx.Done():
+		if pace.Sleep(ctx, coordinatorPoll) != nil {
 			return "", err
-		case <-time.After(coordinatorPoll):
 		}
 	}
 }

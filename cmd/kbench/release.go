@@ -14,40 +14,29 @@ import (
 func nearestRelease(resp *kmsg.ApiVersionsResponse) string {
 	served := kversion.FromApiVersionsResponse(resp)
 	var nearest string
-	var least distance
+	var least int
 	for _, name := range kversion.VersionStrings() { // the newest first
-		if d := distanceOf(served, kversion.FromString(name)); nearest == "" || d.less(least) {
+		if d := distanceOf(served, kversion.FromString(name)); nearest == "" || d < least {
 			nearest, least = name, d
 		}
 	}
 	return nearest
 }
 
-// distance says how far the APIs of a broker are from those of a release.
-type distance struct {
-	otherVersions int // APIs that both have, with different newest versions
-	oneSided      int // APIs that only one of them has
-}
-
-func (d distance) less(than distance) bool {
-	if d.otherVersions != than.otherVersions {
-		return d.otherVersions < than.otherVersions
-	}
-	return d.oneSided < than.oneSided
-}
-
-func distanceOf(served, release *kversion.Versions) (d distance) {
+// distanceOf says how far the APIs of a broker are from those of a release.
+func distanceOf(served, release *kversion.Versions) (d int) {
+	const otherVersion = 1 << 16 // more than all APIs that only one side has
 	served.EachMaxKeyVersion(func(key, version int16) {
 		switch newest, ok := release.LookupMaxKeyVersion(key); {
 		case !ok:
-			d.oneSided++
+			d++
 		case newest != version:
-			d.otherVersions++
+			d += otherVersion
 		}
 	})
 	release.EachMaxKeyVersion(func(key, _ int16) {
 		if !served.HasKey(key) {
-			d.oneSided++
+			d++
 		}
 	})
 	return d

@@ -122,7 +122,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 		return err
 	}
 	s.window = w
-	live := report.StartLive(os.Stderr, state)
+	stopLive := report.StartLive(os.Stderr, state)
 	costs, lateness := startCosts(s.o.brokerPID, s.result.Endpoint.Local(), w), watchLateness(w)
 	remoteCosts := s.target.remoteBrokers.start(w)
 	var costErr error
@@ -146,7 +146,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	if err == nil && s.unacknowledged != nil {
 		err = s.checkStored(ctx)
 	}
-	live.Stop()
+	stopLive()
 	s.result.Interrupted = ctx.Err() != nil
 	if s.result.Interrupted && errors.Is(err, context.Canceled) {
 		err = nil

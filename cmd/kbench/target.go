@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
+	"kserver/cmd/kbench/internal/pace"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/scenario"
 )
@@ -228,10 +229,8 @@ func (t *target) awaitLeaders(ctx context.Context) (cause error) {
 		} else if time.Since(reached) > t.timeout {
 			return cause
 		}
-		select {
-		case <-ctx.Done():
+		if pace.Sleep(ctx, leaderPoll) != nil {
 			return cause
-		case <-time.After(leaderPoll):
 		}
 	}
 }

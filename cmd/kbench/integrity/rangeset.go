@@ -2,6 +2,7 @@ package integrity
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 )
 
@@ -37,17 +38,10 @@ func (s *RangeSet) Add(from, to int64) error {
 		from, to = min(from, s.ranges[j][0]), max(to, s.ranges[j][1])
 		j++
 	}
-	if j > i {
-		s.ranges[i] = Range{from, to}
-		s.ranges = append(s.ranges[:i+1], s.ranges[j:]...)
-		return nil
-	}
-	if n >= MaxRanges {
+	if j == i && n >= MaxRanges {
 		return ErrTooManyRanges
 	}
-	s.ranges = append(s.ranges, Range{})
-	copy(s.ranges[i+1:], s.ranges[i:])
-	s.ranges[i] = Range{from, to}
+	s.ranges = slices.Replace(s.ranges, i, j, Range{from, to})
 	return nil
 }
 
@@ -61,15 +55,13 @@ func (s *RangeSet) Remove(seq int64) bool {
 	r := s.ranges[i]
 	switch {
 	case r[0] == r[1]:
-		s.ranges = append(s.ranges[:i], s.ranges[i+1:]...)
+		s.ranges = slices.Delete(s.ranges, i, i+1)
 	case r[0] == seq:
 		s.ranges[i][0]++
 	case r[1] == seq:
 		s.ranges[i][1]--
 	default:
-		s.ranges = append(s.ranges, Range{})
-		copy(s.ranges[i+1:], s.ranges[i:])
-		s.ranges[i], s.ranges[i+1] = Range{r[0], seq - 1}, Range{seq + 1, r[1]}
+		s.ranges = slices.Replace(s.ranges, i, i+1, Range{r[0], seq - 1}, Range{seq + 1, r[1]})
 	}
 	return true
 }

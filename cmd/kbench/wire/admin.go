@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -11,7 +12,7 @@ import (
 )
 
 // requestTimeout bounds each of the administrative requests of this file.
-const requestTimeout = 30 * time.Second
+const requestTimeout, requestTimeoutMs = 30 * time.Second, 30_000
 
 // partitionsPerRequest limits the partitions that one request creates, because brokers reject many
 // thousands at once.
@@ -25,84 +26,68 @@ func (c *Conn) CreateTopic(topic string, partitions int) error {
 
 // CreateTopicWith is CreateTopic with settings of the topic, by name.
 func (c *Conn) CreateTopicWith(topic string, partitions int, settings map[string]string) error {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = int32(requestTimeout / time.Millisecond)
-	t := kmsg.NewCreateTopicsRequestTopic()
 	n := min(partitions, partitionsPerRequest)
-	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, int32(n), -1
+	t := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: int32(n), ReplicationFactor: -1}
 	for name, value := range settings {
-		s := kmsg.NewCreateTopicsRequestTopicConfig()
-		s.Name, s.Value = name, kmsg.StringPtr(value)
-		t.Configs = append(t.Configs, s)
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
-	req.Topics = append(req.Topics, t)
-	resp, err := c.Do(req, requestTimeout)
+	resp, err := c.Do(&kmsg.CreateTopicsRequest{TimeoutMillis: requestTimeoutMs, Topics: []kmsg.CreateTopicsRequestTopic{t}}, requestTimeout)
 	if err != nil {
 		return err
 	}
-	topics := resp.(*kmsg.CreateTopicsResponse).Topics
-	if len(topics) != 1 {
-		return fmt.Errorf("create topic %s: the response has %d topics, expected 1", topic, len(topics))
-	}
-	if err := kerr.ErrorForCode(topics[0].ErrorCode); err != nil {
-		if topics[0].ErrorMessage != nil {
-			err = fmt.Errorf("%w (%s)", err, *topics[0].ErrorMessage)
-		}
+	created, err := only(resp.(*kmsg.CreateTopicsResponse).Topics)
+	if err = cmp.Or(err, errorOf(created.ErrorCode, created.ErrorMessage)); err != nil {
 		return fmt.Errorf("create topic %s: %w", topic, err)
 	}
 	for n < partitions {
 		n = min(n+partitionsPerRequest, partitions)
-		if err := c.growTopic(topic, n); err != nil {
+		more := []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: int32(n)}}
+		resp, err := c.Do(&kmsg.CreatePartitionsRequest{TimeoutMillis: requestTimeoutMs, Topics: more}, requestTimeout)
+		if err != nil {
 			return err
+		}
+		grown, err := only(resp.(*kmsg.CreatePartitionsResponse).Topics)
+		if err = cmp.Or(err, errorOf(grown.ErrorCode, grown.ErrorMessage)); err != nil {
+			return fmt.Errorf("grow topic %s: %w", topic, err)
 		}
 	}
 	return nil
 }
 
-// growTopic increases a topic's partition count.
-func (c *Conn) growTopic(topic string, partitions int) error {
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.TimeoutMillis = int32(requestTimeout / time.Millisecond)
-	t := kmsg.NewCreatePartitionsRequestTopic()
-	t.Topic, t.Count = topic, int32(partitions)
-	req.Topics = append(req.Topics, t)
-	resp, err := c.Do(req, requestTimeout)
-	if err != nil {
-		return err
-	}
-	topics := resp.(*kmsg.CreatePartitionsResponse).Topics
+// only returns the topic of a response to a request for one.
+func only[T any](topics []T) (topic T, _ error) {
 	if len(topics) != 1 {
-		return fmt.Errorf("grow topic %s: the response has %d topics, expected 1", topic, len(topics))
+		return topic, fmt.Errorf("the response has %d topics, expected 1", len(topics))
 	}
-	if err := kerr.ErrorForCode(topics[0].ErrorCode); err != nil {
-		return fmt.Errorf("grow topic %s: %w", topic, err)
+	return topics[0], nil
+}
+
+// errorOf returns the error of a code, if any, with the broker's message.
+func errorOf(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err != nil && message != nil {
+		return fmt.Errorf("%w (%s)", err, *message)
 	}
-	return nil
+	return err
 }
 
 // Leaders returns the address (host:port) of the leader of every partition of topic.
 func (c *Conn) Leaders(topic string) (map[int32]string, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	t := kmsg.NewMetadataRequestTopic()
-	t.Topic = kmsg.StringPtr(topic)
-	req.Topics = append(req.Topics, t)
-	r, err := c.Do(req, requestTimeout)
+	r, err := c.Do(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}, requestTimeout)
 	if err != nil {
 		return nil, err
 	}
 	resp := r.(*kmsg.MetadataResponse)
-	if len(resp.Topics) != 1 {
-		return nil, fmt.Errorf("metadata of %s: the response has %d topics, expected 1", topic, len(resp.Topics))
-	}
-	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+	t, err := only(resp.Topics)
+	if err = cmp.Or(err, kerr.ErrorForCode(t.ErrorCode)); err != nil {
 		return nil, fmt.Errorf("metadata of %s: %w", topic, err)
 	}
 	addrs := make(map[int32]string, len(resp.Brokers))
 	for _, b := range resp.Brokers {
 		addrs[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
-	leaders := make(map[int32]string, len(resp.Topics[0].Partitions))
-	for _, p := range resp.Topics[0].Partitions {
+	leaders := make(map[int32]string, len(t.Partitions))
+	for _, p := range t.Partitions {
 		err := kerr.ErrorForCode(p.ErrorCode)
 		addr, ok := addrs[p.Leader]
 		if err == nil && !ok {
@@ -125,16 +110,11 @@ const (
 // Offsets returns one offset per partition; at is EarliestOffset, LatestOffset or a time in milliseconds. The
 // connection must be to the leader of all of them.
 func (c *Conn) Offsets(topic string, partitions []int32, at int64) (map[int32]int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	t := kmsg.NewListOffsetsRequestTopic()
-	t.Topic = topic
+	req, t := kmsg.NewPtrListOffsetsRequest(), kmsg.ListOffsetsRequestTopic{Topic: topic}
 	for _, id := range partitions {
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = id, at, -1
-		t.Partitions = append(t.Partitions, p)
+		t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: id, Timestamp: at, CurrentLeaderEpoch: -1})
 	}
-	req.Topics = append(req.Topics, t)
+	req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{t}
 	r, err := c.Do(req, requestTimeout)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // Offsets inside a v2 record batch.
@@ -91,9 +93,7 @@ func encode(sizes []int, fill func(int, []byte), codec Codec, pack func(Codec, [
 	}
 	b.bytes = make([]byte, batchHeaderSize, total)
 	for i, size := range sizes {
-		// attributes, timestamp delta, offset delta, null key, value, no headers
-		body := 1 + 1 + varintSize(int64(i)) + 1 + varintSize(int64(size)) + size + 1
-		b.bytes = binary.AppendVarint(b.bytes, int64(body))
+		b.bytes = binary.AppendVarint(b.bytes, int64(recordBytes(i, size)))
 		b.bytes = append(b.bytes, 0, 0)
 		b.bytes = binary.AppendVarint(b.bytes, int64(i))
 		b.bytes = binary.AppendVarint(b.bytes, -1)
@@ -142,10 +142,15 @@ func (b *Batch) writeHeader(attributes int16, timestampMs int64) {
 func BatchBytes(count, size int) int {
 	n := batchHeaderSize
 	for i := range count {
-		body := 1 + 1 + varintSize(int64(i)) + 1 + varintSize(int64(size)) + size + 1
-		n += varintSize(int64(body)) + body
+		body := recordBytes(i, size)
+		n += kbin.VarintLen(int32(body)) + body
 	}
 	return n
+}
+
+// recordBytes counts the attributes, timestamp delta, offset delta, null key, value and empty headers of the ith record.
+func recordBytes(i, size int) int {
+	return 1 + 1 + kbin.VarintLen(int32(i)) + 1 + kbin.VarintLen(int32(size)) + size + 1
 }
 
 // Bytes returns the encoded batch; it belongs to b.
@@ -171,11 +176,6 @@ func (b *Batch) Seal() {
 	binary.BigEndian.PutUint32(b.bytes[batchCRCOffset:], crc32.Checksum(b.bytes[batchAttrOffset:], castagnoli))
 }
 
-func varintSize(v int64) int {
-	var buf [binary.MaxVarintLen64]byte
-	return binary.PutVarint(buf[:], v)
-}
-
 // VisitRecords calls f with the offset and the value of every record of one uncompressed batch. The values are
 // slices of batch. It checks the batch's checksum and shape, and returns ErrCompressed when there is a codec.
 func VisitRecords(batch []byte, f func(offset int64, value []byte) error) error {
@@ -193,19 +193,18 @@ func VisitRecords(batch []byte, f func(offset int64, value []byte) error) error 
 		return nil // control batch
 	}
 	base := int64(binary.BigEndian.Uint64(batch))
-	rest := batch[batchHeaderSize:]
+	rest := kbin.Reader{Src: batch[batchHeaderSize:]}
 	for range binary.BigEndian.Uint32(batch[batchCountOffset:]) {
-		size, n := binary.Varint(rest)
-		if n <= 0 || size < 1 || size > int64(len(rest)-n) {
+		record := kbin.Reader{Src: rest.VarintBytes()}
+		record.Int8()    // attributes
+		record.Varlong() // timestamp delta
+		delta := record.Varint()
+		record.VarintBytes() // key
+		value := record.VarintBytes()
+		if !record.Ok() {
 			return errBadRecord
 		}
-		rec := rest[n : n+int(size)]
-		rest = rest[n+int(size):]
-		delta, value, err := recordValue(rec)
-		if err != nil {
-			return err
-		}
-		if err := f(base+delta, value); err != nil {
+		if err := f(base+int64(delta), value); err != nil {
 			return err
 		}
 	}
@@ -213,35 +212,3 @@ func VisitRecords(batch []byte, f func(offset int64, value []byte) error) error 
 }
 
 var errBadRecord = errors.New("malformed record")
-
-// recordValue extracts the offset delta and the value from a record that has no length prefix. A
-// null value is nil.
-func recordValue(rec []byte) (delta int64, value []byte, err error) {
-	rec = rec[1:] // attributes
-	field := func() int64 {
-		v, n := binary.Varint(rec)
-		if n <= 0 {
-			err = errBadRecord
-			return 0
-		}
-		rec = rec[n:]
-		return v
-	}
-	blob := func() []byte {
-		n := field()
-		if n > int64(len(rec)) {
-			err = errBadRecord
-		}
-		if err != nil || n < 0 {
-			return nil
-		}
-		b := rec[:n]
-		rec = rec[n:]
-		return b
-	}
-	field() // timestamp delta
-	delta = field()
-	blob() // key
-	value = blob()
-	return delta, value, err
-}

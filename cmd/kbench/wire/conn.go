@@ -5,12 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net"
-	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -34,12 +33,10 @@ var ErrUnsupported = errors.New("the broker serves no usable version of the requ
 type Conn struct {
 	c         net.Conn
 	formatter *kmsg.RequestFormatter
-	clientID  string
 	versions  map[int16][2]int16 // by API key: lowest and highest version served
 	corr      int32
 	out       []byte // not written yet
 	r         reader
-	bytesRead atomic.Int64
 }
 
 // Dial is Via.Dial without encryption and login.
@@ -49,9 +46,7 @@ func Dial(ctx context.Context, addr, clientID string, timeout time.Duration) (*C
 
 func (c *Conn) apiVersions(deadline time.Time) error {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = 3
-	req.ClientSoftwareName = "kbench"
-	req.ClientSoftwareVersion = version.Number
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kbench", version.Number
 	resp, err := c.exchange(req, deadline)
 	if err != nil {
 		return err
@@ -159,18 +154,15 @@ func (c *Conn) readFrame(buf []byte) (corr int32, rest []byte, err error) {
 
 // frameHead reads length and correlation id of the next response and returns how many bytes follow them.
 func (c *Conn) frameHead() (rest int, corr int32, err error) {
-	c.r.limit = 8
-	head, err := c.r.peek(8)
-	if err != nil {
-		return 0, 0, err
+	c.r.limit, c.r.err = 8, nil
+	head := c.r.take(8)
+	if c.r.err != nil {
+		return 0, 0, c.r.err
 	}
 	size := int32(binary.BigEndian.Uint32(head))
 	corr = int32(binary.BigEndian.Uint32(head[4:]))
 	if size < 4 || size == math.MaxInt32 {
 		return 0, 0, fmt.Errorf("invalid response size of %d bytes", size)
-	}
-	if err := c.r.skip(8); err != nil {
-		return 0, 0, err
 	}
 	c.r.limit = int(size) - 4
 	return int(size) - 4, corr, nil
@@ -178,23 +170,9 @@ func (c *Conn) frameHead() (rest int, corr int32, err error) {
 
 // skipTags drops a tag section from the front of b.
 func skipTags(b []byte) ([]byte, error) {
-	n, used := binary.Uvarint(b)
-	if used <= 0 {
-		return nil, io.ErrUnexpectedEOF
-	}
-	b = b[used:]
-	for range n {
-		_, tag := binary.Uvarint(b)
-		if tag <= 0 {
-			return nil, io.ErrUnexpectedEOF
-		}
-		size, used := binary.Uvarint(b[tag:])
-		if used <= 0 || size > uint64(len(b)-tag-used) {
-			return nil, io.ErrUnexpectedEOF
-		}
-		b = b[tag+used+int(size):]
-	}
-	return b, nil
+	r := kbin.Reader{Src: b}
+	kmsg.SkipTags(&r)
+	return r.Src, r.Complete()
 }
 
 // WriteFrame sends a whole request frame with its correlation id set to corr. The frame is patched in place and may
@@ -239,10 +217,7 @@ func (c *Conn) SetDeadline(t time.Time) error { return c.c.SetDeadline(t) }
 
 // SetReadBuffer changes the size of the read buffer. The buffer must be empty, as it is after Dial.
 // No field of a response may be larger than the new size.
-func (c *Conn) SetReadBuffer(bytes int) { c.r.init(c.c, bytes, &c.bytesRead) }
-
-// BytesRead returns how many bytes were received so far, dropped ones included. Safe for concurrent use.
-func (c *Conn) BytesRead() int64 { return c.bytesRead.Load() }
+func (c *Conn) SetReadBuffer(bytes int) { c.r.init(c.c, bytes) }
 
 // Close closes the connection; a pending read or write fails.
 func (c *Conn) Close() error { return c.c.Close() }

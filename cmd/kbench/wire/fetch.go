@@ -1,8 +1,10 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,17 +39,10 @@ func (c *Conn) NewFetchWriter(topic string, o FetchOptions) (*FetchWriter, error
 	if _, err := c.Version(int16(kmsg.Fetch), fetchVersion, fetchVersion); err != nil {
 		return nil, err
 	}
-	req := kmsg.NewPtrFetchRequest()
-	req.Version = fetchVersion
-	req.ReplicaID = -1
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = o.MinBytes, o.MaxBytes, o.MaxWaitMs
-	req.SessionID, req.SessionEpoch = 0, -1
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic = topic
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.PartitionMaxBytes = o.PartitionMaxBytes
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.Version, req.ReplicaID, req.SessionEpoch = fetchVersion, -1, -1
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis, p.PartitionMaxBytes = o.MinBytes, o.MaxBytes, o.MaxWaitMs, o.PartitionMaxBytes
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	return &FetchWriter{c: c, req: req}, nil
 }
 
@@ -102,121 +97,59 @@ func (f *FetchReader) Next() (corr int32, parts []FetchedPartition, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if err := f.body(); err != nil {
+	r := &f.c.r
+	f.parts = f.parts[:0]
+	r.skipTags()       // of the header
+	head := r.take(10) // throttle time int32, error int16, session id int32
+	f.ThrottleMs, err = int32(binary.BigEndian.Uint32(head)), kerr.ErrorForCode(int16(binary.BigEndian.Uint16(head[4:])))
+	for topics := r.compactLen(); topics > 0 && r.err == nil; topics-- {
+		r.skip(r.compactLen()) // name
+		for partitions := r.compactLen(); partitions > 0 && r.err == nil; partitions-- {
+			f.partition()
+		}
+		r.skipTags()
+	}
+	r.skipTags()
+	if err = cmp.Or(r.err, err); err != nil {
 		return corr, f.parts, fmt.Errorf("fetch response: %w", err)
 	}
-	if f.c.r.limit != 0 {
-		return corr, f.parts, fmt.Errorf("fetch response: %d bytes left over", f.c.r.limit)
+	if r.limit != 0 {
+		return corr, f.parts, fmt.Errorf("fetch response: %d bytes left over", r.limit)
 	}
 	return corr, f.parts, nil
 }
 
-func (f *FetchReader) body() error {
-	r := &f.c.r
-	f.parts = f.parts[:0]
-	if err := r.skipTags(); err != nil { // response header
-		return err
-	}
-	throttle, err := r.take(4)
-	if err != nil {
-		return err
-	}
-	f.ThrottleMs = int32(binary.BigEndian.Uint32(throttle))
-	code, err := r.int16()
-	if err != nil {
-		return err
-	}
-	if err := r.skip(4); err != nil { // session id
-		return err
-	}
-	topics, err := r.compactLen()
-	if err != nil {
-		return err
-	}
-	for range topics {
-		if err := f.topic(); err != nil {
-			return err
-		}
-	}
-	if err := r.skipTags(); err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(code)
-}
-
-func (f *FetchReader) topic() error {
-	r := &f.c.r
-	name, err := r.compactLen()
-	if err != nil {
-		return err
-	}
-	if err := r.skip(max(name, 0)); err != nil {
-		return err
-	}
-	partitions, err := r.compactLen()
-	if err != nil {
-		return err
-	}
-	for range partitions {
-		if err := f.partition(); err != nil {
-			return err
-		}
-	}
-	return r.skipTags()
-}
-
-func (f *FetchReader) partition() error {
+func (f *FetchReader) partition() {
 	r := &f.c.r
 	// partition int32, error int16, high watermark int64, last stable offset int64, log start offset int64
-	head, err := r.take(30)
-	if err != nil {
-		return err
-	}
+	head := r.take(30)
 	p := FetchedPartition{
 		Partition:     int32(binary.BigEndian.Uint32(head)),
 		Err:           kerr.ErrorForCode(int16(binary.BigEndian.Uint16(head[4:]))),
 		HighWatermark: int64(binary.BigEndian.Uint64(head[6:])),
 		StartOffset:   int64(binary.BigEndian.Uint64(head[22:])),
 	}
-	aborted, err := r.compactLen()
-	if err != nil {
-		return err
+	for aborted := r.compactLen(); aborted > 0 && r.err == nil; aborted-- {
+		r.skip(16)
+		r.skipTags()
 	}
-	for range max(aborted, 0) {
-		if err := r.skip(16); err != nil {
-			return err
-		}
-		if err := r.skipTags(); err != nil {
-			return err
-		}
-	}
-	if err := r.skip(4); err != nil { // preferred read replica
-		return err
-	}
-	size, err := r.compactLen()
-	if err != nil {
-		return err
-	}
-	if size > 0 {
-		if err := f.records(&p, size); err != nil {
-			return fmt.Errorf("partition %d: %w", p.Partition, err)
-		}
+	r.skip(4) // preferred read replica
+	if err := f.records(&p, r.compactLen()); err != nil {
+		r.err = fmt.Errorf("partition %d: %w", p.Partition, err)
+		return
 	}
 	f.parts = append(f.parts, p)
-	return r.skipTags()
+	r.skipTags()
 }
 
 // records walks size bytes of record batches; a part of a batch at the end is dropped, as the protocol allows.
 func (f *FetchReader) records(p *FetchedPartition, size int) error {
 	r := &f.c.r
 	for size >= batchHeaderSize {
-		h, err := r.peek(batchHeaderSize)
-		if err != nil {
-			return err
-		}
+		h := r.peek(batchHeaderSize)
 		total := int64(int32(binary.BigEndian.Uint32(h[batchLengthOffset:]))) + batchLengthPreamble
 		if total < batchHeaderSize || h[batchMagicOffset] != 2 {
-			return fmt.Errorf("invalid record batch header: size %d bytes, magic %d", total, h[batchMagicOffset])
+			return cmp.Or(r.err, fmt.Errorf("invalid record batch header: size %d bytes, magic %d", total, h[batchMagicOffset]))
 		}
 		if total > int64(size) {
 			break
@@ -231,19 +164,18 @@ func (f *FetchReader) records(p *FetchedPartition, size int) error {
 		}
 		size -= int(total)
 	}
-	return r.skip(size)
+	r.skip(size)
+	return r.err
 }
 
 func (f *FetchReader) batch(partition int32, n int) error {
 	if f.OnBatch == nil {
-		return f.c.r.skip(n)
+		f.c.r.skip(n)
+		return f.c.r.err
 	}
-	if cap(f.scratch) < n {
-		f.scratch = make([]byte, n)
-	}
-	b := f.scratch[:n]
-	if err := f.c.r.full(b); err != nil {
+	f.scratch = slices.Grow(f.scratch[:0], n)[:n]
+	if err := f.c.r.full(f.scratch); err != nil {
 		return err
 	}
-	return f.OnBatch(partition, b)
+	return f.OnBatch(partition, f.scratch)
 }

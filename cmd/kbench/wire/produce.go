@@ -30,17 +30,9 @@ func (c *Conn) NewProduceFrame(topic string, partition int32, acks int16, timeou
 	if err != nil {
 		return nil, err
 	}
-	req := kmsg.NewPtrProduceRequest()
-	req.Version = v
-	req.Acks = acks
-	req.TimeoutMillis = timeoutMs
-	p := kmsg.NewProduceRequestTopicPartition()
-	p.Partition = partition
-	p.Records = batch.bytes
-	t := kmsg.NewProduceRequestTopic()
-	t.Topic = topic
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	req := &kmsg.ProduceRequest{Version: v, Acks: acks, TimeoutMillis: timeoutMs, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch.bytes}}},
+	}}
 	frame := c.formatter.AppendRequest(nil, req, 0)
 
 	// The records are the last field; only empty tag sections (partition, topic, request) follow in flexible versions.
@@ -118,12 +110,7 @@ func (r *ProduceReader) Next() (ProduceResult, error) {
 		return ProduceResult{}, fmt.Errorf("produce response does not have exactly one partition: %d topics", len(r.resp.Topics))
 	}
 	p := &r.resp.Topics[0].Partitions[0]
-	res := ProduceResult{Correlation: corr, Partition: p.Partition, BaseOffset: p.BaseOffset, Err: kerr.ErrorForCode(p.ErrorCode),
-		ThrottleMs: r.resp.ThrottleMillis}
-	if res.Err != nil && p.ErrorMessage != nil {
-		res.Err = fmt.Errorf("%w (%s)", res.Err, *p.ErrorMessage)
-	}
-	return res, nil
+	return ProduceResult{corr, p.Partition, p.BaseOffset, errorOf(p.ErrorCode, p.ErrorMessage), r.resp.ThrottleMillis}, nil
 }
 
 // InitProducerID asks for a producer id for an idempotent producer.

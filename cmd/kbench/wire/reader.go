@@ -1,12 +1,10 @@
 package wire
 
 import (
-	"encoding/binary"
+	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"net"
-	"sync/atomic"
 	"syscall"
 )
 
@@ -15,21 +13,20 @@ import (
 const truncateThreshold = 32 << 10
 
 // reader is a buffered reader that decodes Kafka's primitive types, never reads past the frame it is in, and drops
-// bytes without copying them.
+// bytes without copying them. After its first error in a frame, it reads nothing, and returns zeros.
 type reader struct {
 	c     io.Reader
 	raw   syscall.RawConn // nil when the connection has no descriptor
 	buf   []byte
 	r, w  int
 	limit int // bytes of the current frame not consumed yet
-	total *atomic.Int64
+	err   error
 }
 
 var errFrameEnd = errors.New("response ends inside a field")
 
-func (r *reader) init(c io.Reader, size int, total *atomic.Int64) {
-	r.c, r.total = c, total
-	r.buf = make([]byte, size)
+func (r *reader) init(c io.Reader, size int) {
+	r.c, r.buf = c, make([]byte, size)
 	if tcp, ok := c.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			r.raw = raw
@@ -37,82 +34,67 @@ func (r *reader) init(c io.Reader, size int, total *atomic.Int64) {
 	}
 }
 
+// has reports whether n more bytes may be read.
+func (r *reader) has(n int) bool {
+	if r.err == nil && n > r.limit {
+		r.err = errFrameEnd
+	}
+	return r.err == nil
+}
+
 // peek returns the next n bytes without consuming them. They are valid until the next call. n must not exceed the
 // buffer.
-func (r *reader) peek(n int) ([]byte, error) {
-	if n > r.limit {
-		return nil, errFrameEnd
-	}
-	if n > len(r.buf) {
-		return nil, fmt.Errorf("field of %d bytes does not fit in the read buffer of %d bytes", n, len(r.buf))
-	}
+func (r *reader) peek(n int) []byte {
 	if r.r+n > len(r.buf) {
 		r.w = copy(r.buf, r.buf[r.r:r.w])
 		r.r = 0
 	}
-	for r.w-r.r < n {
+	for r.has(n) && r.w-r.r < n {
 		m, err := r.c.Read(r.buf[r.w:])
 		r.w += m
-		r.total.Add(int64(m))
-		if err != nil && r.w-r.r < n {
-			return nil, unexpected(err, r.w-r.r)
+		if r.w-r.r < n {
+			r.err = unexpected(err, r.w-r.r)
 		}
 	}
-	return r.buf[r.r : r.r+n], nil
+	if r.err != nil {
+		return make([]byte, n)
+	}
+	return r.buf[r.r : r.r+n]
 }
 
 // take is like peek, but consumes the bytes.
-func (r *reader) take(n int) ([]byte, error) {
-	b, err := r.peek(n)
-	if err != nil {
-		return nil, err
-	}
-	r.r += n
-	r.limit -= n
-	return b, nil
+func (r *reader) take(n int) []byte {
+	b := r.peek(n)
+	r.skip(n)
+	return b
 }
 
 // full fills p.
 func (r *reader) full(p []byte) error {
-	if len(p) > r.limit {
-		return errFrameEnd
+	if r.has(len(p)) {
+		n := copy(p, r.buf[r.r:r.w])
+		m, err := io.ReadFull(r.c, p[n:])
+		r.r, r.limit, r.err = r.r+n, r.limit-len(p), unexpected(err, n+m)
 	}
-	r.limit -= len(p)
-	n := copy(p, r.buf[r.r:r.w])
-	r.r += n
-	if n == len(p) {
-		return nil
-	}
-	m, err := io.ReadFull(r.c, p[n:])
-	r.total.Add(int64(m))
-	return unexpected(err, n+m)
+	return r.err
 }
 
 // skip drops n bytes.
-func (r *reader) skip(n int) error {
-	if n > r.limit {
-		return errFrameEnd
-	}
-	r.limit -= n
-	for {
+func (r *reader) skip(n int) {
+	for r.has(n) {
 		have := min(n, r.w-r.r)
-		r.r += have
-		n -= have
+		r.r, r.limit, n = r.r+have, r.limit-have, n-have
 		if n == 0 {
-			return nil
+			return
 		}
 		r.r, r.w = 0, 0
 		if n >= truncateThreshold && r.raw != nil {
-			m, err := Drop(r.raw, r.buf, n)
-			r.total.Add(int64(m))
-			return err
+			_, r.err = Drop(r.raw, r.buf, n)
+			r.limit -= n
+			return
 		}
-		m, err := r.c.Read(r.buf)
-		r.w = m
-		r.total.Add(int64(m))
-		if err != nil && m == 0 {
-			return unexpected(err, 1)
-		}
+		m, err := io.ReadAtLeast(r.c, r.buf, 1)
+		r.w, r.err = m, unexpected(err, 1)
 	}
 }
 
@@ -124,56 +106,31 @@ func unexpected(err error, have int) error {
 	return err
 }
 
-func (r *reader) int16() (int16, error) {
-	b, err := r.take(2)
-	if err != nil {
-		return 0, err
-	}
-	return int16(binary.BigEndian.Uint16(b)), nil
-}
-
 // uvarint reads an unsigned varint of at most 32 bits, the only kind in Kafka's compact types.
-func (r *reader) uvarint() (uint32, error) {
-	var v uint64
+func (r *reader) uvarint() int {
+	v := 0
 	for shift := 0; shift < 35; shift += 7 {
-		b, err := r.take(1)
-		if err != nil {
-			return 0, err
-		}
-		v |= uint64(b[0]&0x7f) << shift
-		if b[0] < 0x80 {
-			if v > 1<<32-1 {
-				break
-			}
-			return uint32(v), nil
+		b := r.take(1)[0]
+		v |= int(b&0x7f) << shift
+		if b < 0x80 && v < 1<<32 {
+			return v
 		}
 	}
-	return 0, errors.New("varint is longer than 32 bits")
+	r.err = cmp.Or(r.err, errors.New("varint is longer than 32 bits"))
+	return 0
 }
 
-// compactLen reads the length of a compact string, bytes or array; null is -1.
-func (r *reader) compactLen() (int, error) {
-	n, err := r.uvarint()
-	if err != nil {
-		return 0, err
+// compactLen reads the length of a compact string, bytes or array; null is 0.
+func (r *reader) compactLen() int {
+	if n := r.uvarint() - 1; n > 0 && r.has(n) {
+		return n
 	}
-	if int64(n)-1 > int64(r.limit) {
-		return 0, errFrameEnd
-	}
-	return int(n) - 1, nil
+	return 0
 }
 
-func (r *reader) skipTags() error {
-	n, err := r.uvarint()
-	for ; err == nil && n > 0; n-- {
-		if _, err = r.uvarint(); err != nil {
-			break
-		}
-		var size uint32
-		if size, err = r.uvarint(); err != nil {
-			break
-		}
-		err = r.skip(int(size))
+func (r *reader) skipTags() {
+	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
+		r.uvarint()
+		r.skip(r.uvarint())
 	}
-	return err
 }

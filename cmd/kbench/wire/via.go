@@ -45,8 +45,8 @@ func (v Via) Dial(ctx context.Context, addr, clientID string, timeout time.Durat
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{c: nc, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)), clientID: clientID}
-	c.r.init(c.c, readBufferBytes, &c.bytesRead)
+	c := &Conn{c: nc, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))}
+	c.r.init(c.c, readBufferBytes)
 	deadline, _ := ctx.Deadline()
 	if err := c.apiVersions(deadline); err != nil {
 		return nil, errors.Join(fmt.Errorf("ask %s for its API versions: %w", addr, err), c.Close())

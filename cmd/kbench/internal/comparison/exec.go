@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,9 +44,7 @@ func Execute(ctx context.Context, program []string) (result json.RawMessage, fau
 	b, err := os.ReadFile(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if runErr == nil {
-			runErr = errors.New("the command wrote no result")
-		}
+		runErr = cmp.Or(runErr, errors.New("the command wrote no result"))
 		return nil, "", fmt.Errorf("%s: %w\n%s", strings.Join(program, " "), runErr, tail(output))
 	case err != nil:
 		return nil, "", err
@@ -53,20 +52,12 @@ func Execute(ctx context.Context, program []string) (result json.RawMessage, fau
 		return nil, "", fmt.Errorf("%s: the result is not valid JSON", strings.Join(program, " "))
 	}
 	if runErr != nil && ctx.Err() == nil {
-		fault = lastLine(output)
-		if fault == "" {
-			fault = runErr.Error()
-		}
+		fault = cmp.Or(lastLine(output), runErr.Error())
 	}
 	return b, fault, nil
 }
 
-func tail(b []byte) string {
-	if len(b) > maxTail {
-		b = b[len(b)-maxTail:]
-	}
-	return strings.TrimSpace(string(b))
-}
+func tail(b []byte) string { return strings.TrimSpace(string(b[max(0, len(b)-maxTail):])) }
 
 func lastLine(b []byte) string {
 	text := strings.TrimSpace(string(b))

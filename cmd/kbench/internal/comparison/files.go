@@ -23,11 +23,7 @@ func Settle(s *System) error {
 	if err != nil {
 		return err
 	}
-	err = unix.Syncfs(int(d.Fd()))
-	if err != nil {
-		err = fmt.Errorf("syncfs %s: %w", s.Dir, err)
-	}
-	return errors.Join(err, d.Close())
+	return errors.Join(os.NewSyscallError("syncfs "+s.Dir, unix.Syncfs(int(d.Fd()))), d.Close())
 }
 
 // removalTimeout limits the wait for a broker to remove the files of a deleted topic. Brokers take a
@@ -56,23 +52,16 @@ func holdsTopic(dir, topic string) (found bool) {
 // files that are deleted meanwhile.
 func Evict(dir string) error {
 	return filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
+		var f *os.File
+		if err == nil && e.Type().IsRegular() {
+			f, err = os.Open(name)
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
-		}
-		if err != nil || !e.Type().IsRegular() {
+		} else if f == nil {
 			return err
 		}
-		f, err := os.Open(name)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if err = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
-			err = fmt.Errorf("fadvise %s: %w", name, err)
-		}
-		return errors.Join(err, f.Close())
+		return errors.Join(os.NewSyscallError("fadvise "+name, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)), f.Close())
 	})
 }
 

@@ -158,11 +158,7 @@ func (r *Results) Write(file string) error {
 		b.Write(line)
 	}
 	b.WriteString("\n]}\n")
-	tmp := file + ".tmp"
-	if err := os.WriteFile(tmp, b.Bytes(), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(tmp, file)
+	return report.Replace(file, b.Bytes())
 }
 
 // The files of a directory of results.

@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"maps"
 	"math"
 	"slices"
 )
@@ -35,13 +36,7 @@ func spreadOf(values []float64) Spread {
 // byRound is a figure of one system: its value in each round that has one.
 type byRound map[int]float64
 
-func (b byRound) spread() Spread {
-	var v []float64
-	for _, x := range b {
-		v = append(v, x)
-	}
-	return spreadOf(v)
-}
+func (b byRound) spread() Spread { return spreadOf(slices.Collect(maps.Values(b))) }
 
 // ratios divides round by round, over the rounds that both have. A figure that is 0 has no ratio.
 func ratios(of, by byRound) byRound {

@@ -23,38 +23,34 @@ var served = map[kmsg.Key][2]int16{
 func (c *conn) admin(key, version int16, corr uint32, body []byte) error {
 	req := kmsg.RequestForKey(key)
 	v, ok := served[kmsg.Key(key)]
-	if req == nil || !ok || version < v[0] || version > v[1] {
+	if !ok || version < v[0] || version > v[1] { // request has taken Produce and Fetch of their only version
 		return fmt.Errorf("cannot decode a request with API key %d, version %d", key, version)
 	}
 	req.SetVersion(version)
 	if req.IsFlexible() {
 		r := kbin.Reader{Src: body}
-		skipTags(&r)
+		kmsg.SkipTags(&r)
 		body = r.Src
 	}
 	if err := req.ReadFrom(body); err != nil {
 		return err
 	}
 	var resp kmsg.Response
+	var err error
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		resp = apiVersions()
 	case *kmsg.MetadataRequest:
 		resp = c.server.metadata(req)
 	case *kmsg.CreateTopicsRequest:
-		var err error
-		if resp, err = c.server.create(req); err != nil {
-			return err
-		}
+		resp, err = c.server.create(req)
 	case *kmsg.DeleteTopicsRequest:
-		var err error
-		if resp, err = c.server.delete(req); err != nil {
-			return err
-		}
+		resp, err = c.server.delete(req)
 	case *kmsg.ListOffsetsRequest:
 		resp = c.server.listOffsets(req)
-	default:
-		return fmt.Errorf("request %s of version %d is not supported", kmsg.NameForKey(key), version)
+	}
+	if err != nil {
+		return err
 	}
 	resp.SetVersion(version)
 	c.answer(corr, resp)
@@ -64,18 +60,15 @@ func (c *conn) admin(key, version int16, corr uint32, body []byte) error {
 func apiVersions() *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	for key, v := range served {
-		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MinVersion, k.MaxVersion = int16(key), v[0], v[1]
-		resp.ApiKeys = append(resp.ApiKeys, k)
+		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(key), MinVersion: v[0], MaxVersion: v[1]})
 	}
 	return resp
 }
 
 func (s *Server) metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
-	b := kmsg.NewMetadataResponseBroker()
-	b.NodeID, b.Host, b.Port = 1, s.Address().IP.String(), int32(s.Address().Port)
-	resp.Brokers, resp.ControllerID = append(resp.Brokers, b), 1
+	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: 1, Host: s.Address().IP.String(), Port: int32(s.Address().Port)}}
+	resp.ControllerID = 1
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, rt := range req.Topics {

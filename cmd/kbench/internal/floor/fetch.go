@@ -20,7 +20,7 @@ func (c *conn) fetch(corr uint32, body []byte) error {
 	req.Version = fetchVersion
 	r := &c.reader
 	r.Src = body
-	skipTags(r)
+	kmsg.SkipTags(r)
 	if err := req.ReadFrom(r.Src); err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (c *conn) fetch(corr uint32, body []byte) error {
 		if err := c.flush(); err != nil {
 			return err
 		}
-		if !wait(appended, until) || c.server.closed() {
+		if !c.server.wait(appended, until) {
 			c.answer(corr, resp)
 			return nil
 		}

@@ -15,7 +15,7 @@ const produceVersion = 9
 func (c *conn) produce(corr uint32, body []byte) error {
 	r := &c.reader
 	r.Src = body
-	skipTags(r) // of the header
+	kmsg.SkipTags(r) // of the header
 	r.CompactNullableBytes()
 	acks := r.Int16()
 	r.Int32() // timeout

@@ -1,6 +1,7 @@
 package floor
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -33,14 +34,15 @@ type Server struct {
 	journal *journal // nil if the server is not durable
 	ln      net.Listener
 	wg      sync.WaitGroup
+	open    context.Context // ends with Close
+	close   context.CancelFunc
 
 	waiting atomic.Bool // a fetch waits on the current grown channel
 
 	mu     sync.Mutex
 	grown  chan struct{} // closed by the next append
 	topics map[string]topic
-	conns  map[net.Conn]struct{} // nil when closed
-	errs   []error               // of connections
+	errs   []error // of connections
 }
 
 // Options select what a Server does in addition to storing batches.
@@ -55,7 +57,8 @@ func Listen(address, dir string, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: dir, options: o, ln: ln, grown: make(chan struct{}), topics: make(map[string]topic), conns: make(map[net.Conn]struct{})}
+	s := &Server{dir: dir, options: o, ln: ln, grown: make(chan struct{}), topics: make(map[string]topic)}
+	s.open, s.close = context.WithCancel(context.Background())
 	if o.Durable {
 		if s.journal, err = openJournal(dir); err != nil {
 			return nil, errors.Join(err, ln.Close())
@@ -71,13 +74,7 @@ func (s *Server) Address() *net.TCPAddr { return s.ln.Addr().(*net.TCPAddr) }
 // Close closes all connections, removes the files, and returns the errors of the connections.
 func (s *Server) Close() error {
 	err := s.ln.Close()
-	s.mu.Lock()
-	for c := range s.conns {
-		_ = c.Close() // its goroutine ends with it
-	}
-	s.conns = nil
-	s.mu.Unlock()
-	s.wake()
+	s.close()
 	s.wg.Wait()
 	errs := append(s.errs, err)
 	if s.journal != nil {
@@ -89,7 +86,7 @@ func (s *Server) Close() error {
 	return errors.Join(errs...)
 }
 
-// appended returns a channel that is closed by the next append, or by Close.
+// appended returns a channel that is closed by the next append.
 func (s *Server) appended() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,53 +106,30 @@ func (s *Server) wake() {
 	s.grown = make(chan struct{})
 }
 
-func (s *Server) closed() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.conns == nil
-}
-
-// wait waits for an append, and returns false on timeout.
-func wait(appended <-chan struct{}, until time.Time) bool {
-	left := time.Until(until)
-	if left <= 0 {
-		return false
-	}
-	timer := time.NewTimer(left)
-	defer timer.Stop()
+// wait waits for an append, and returns false on timeout or Close.
+func (s *Server) wait(appended <-chan struct{}, until time.Time) bool {
 	select {
 	case <-appended:
 		return true
-	case <-timer.C:
-		return false
+	case <-time.After(time.Until(until)):
+	case <-s.open.Done():
 	}
+	return false
 }
 
 func (s *Server) accept() {
-	for {
-		c, err := s.ln.Accept()
-		if err != nil {
-			return // closed
-		}
-		s.mu.Lock()
-		if s.conns == nil {
-			s.mu.Unlock()
-			_ = c.Close()
-			return
-		}
-		s.conns[c] = struct{}{}
-		s.mu.Unlock()
+	for c, err := s.ln.Accept(); err == nil; c, err = s.ln.Accept() {
 		s.wg.Go(func() {
+			defer context.AfterFunc(s.open, func() { _ = c.Close() })() // serve ends with it
+			defer c.Close()
 			served := &conn{server: s, tcp: c.(*net.TCPConn), in: make([]byte, readBufferBytes)}
 			err := served.tcp.SetWriteBuffer(writeBufferBytes)
 			if err == nil {
 				err = served.serve()
 			}
-			_ = c.Close() // nothing is left to be sent
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			delete(s.conns, c)
-			if s.conns != nil && !ended(err) {
+			if s.open.Err() == nil && !ended(err) {
 				s.errs = append(s.errs, err)
 			}
 		})
@@ -259,12 +233,4 @@ func (c *conn) answer(corr uint32, resp kmsg.Response) {
 	}
 	c.out = resp.AppendTo(c.out)
 	binary.BigEndian.PutUint32(c.out[start:], uint32(len(c.out)-start-4))
-}
-
-// skipTags passes over a section of tagged fields.
-func skipTags(r *kbin.Reader) {
-	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
-		r.Uvarint()
-		r.Span(int(r.Uvarint()))
-	}
 }

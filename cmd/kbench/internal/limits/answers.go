@@ -41,10 +41,7 @@ const (
 )
 
 func (l *Limits) sendfileAnswers(ctx context.Context, dir string, each time.Duration) error {
-	return withFile(dir, func(f *os.File) error {
-		if _, err := f.Write(make([]byte, fileBytes)); err != nil {
-			return err
-		}
+	return withFile(dir, fileBytes, func(f *os.File) error {
 		for _, a := range answerKinds {
 			if err := a.measure(ctx, f, each); err != nil {
 				return err
@@ -65,16 +62,12 @@ func (a *Answers) measure(ctx context.Context, f *os.File, each time.Duration) e
 	s := answerServer{file: int(f.Fd()), bytes: a.Bytes}
 	defer s.close()
 	var clients []*net.TCPConn
-	defer func() {
-		for _, c := range clients {
-			_ = c.Close()
-		}
-	}()
 	for range a.Connections {
 		c, err := net.Dial("tcp4", ln.Addr().String())
 		if err != nil {
 			return err
 		}
+		defer c.Close()
 		clients = append(clients, c.(*net.TCPConn))
 		if err := s.accept(ln); err != nil {
 			return err
@@ -152,12 +145,8 @@ func (s *answerServer) accept(ln net.Listener) error {
 	if err != nil {
 		return err
 	}
-	file, err := c.(*net.TCPConn).File()
-	if err = errors.Join(err, c.Close()); err != nil {
-		return err
-	}
-	defer file.Close() // the duplicated descriptor stays open
-	raw, err := file.SyscallConn()
+	defer c.Close() // the duplicated descriptor stays open
+	raw, err := c.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return err
 	}
@@ -166,7 +155,7 @@ func (s *answerServer) accept(ln net.Listener) error {
 		return errors.Join(controlErr, err)
 	}
 	s.conns = append(s.conns, &answerConn{fd: fd, off: int64(len(s.conns)) << 20 % fileBytes})
-	return unix.SetNonblock(fd, true)
+	return nil // it is non-blocking, as all of Go's sockets are
 }
 
 func (s *answerServer) close() {
@@ -221,63 +210,39 @@ var answerHead [answerHeadBytes]byte
 // closed its side, although more events may follow.
 func (s *answerServer) serve(c *answerConn) (ended bool, err error) {
 	var request [4 * answerRequestBytes]byte
-	for {
+	for err == nil || err == unix.EINTR { // no event would follow an interruption
+		var n int
 		switch {
 		case c.head > 0:
-			n, err := unix.SendmsgN(c.fd, answerHead[:c.head], nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL)
-			if err == unix.EINTR {
-				continue // no event would follow
-			}
-			if err != nil {
-				return false, retry(err, "send")
-			}
-			c.head -= n
+			n, err = unix.SendmsgN(c.fd, answerHead[:c.head], nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL)
+			c.head -= max(n, 0)
 		case c.left > 0:
-			n, err := unix.Sendfile(c.fd, s.file, &c.off, c.left)
-			if err == unix.EINTR {
-				continue
-			}
-			if err != nil {
-				return false, retry(err, "sendfile")
-			}
-			c.left -= n
+			n, err = unix.Sendfile(c.fd, s.file, &c.off, c.left)
+			c.left -= max(n, 0)
 		default:
-			n, err := unix.Read(c.fd, request[:])
-			if err == unix.EINTR {
-				continue
-			}
-			if err != nil {
-				return false, retry(err, "read")
-			}
+			n, err = unix.Read(c.fd, request[:])
 			if n == 0 {
-				first := !c.end
-				c.end = true
-				return first, nil
+				ended, c.end = !c.end, true
+				return ended, nil
 			}
-			if c.in += n; c.in >= answerRequestBytes {
-				c.in -= answerRequestBytes
-				c.head, c.left = answerHeadBytes, s.bytes
+			c.in += max(n, 0)
+			if c.in >= answerRequestBytes {
+				c.in, c.head, c.left = c.in-answerRequestBytes, answerHeadBytes, s.bytes
 				if c.off+int64(c.left) > fileBytes {
 					c.off = 0
 				}
 			}
 		}
 	}
-}
-
-// retry ignores EAGAIN, because the next event resumes the operation.
-func retry(err error, call string) error {
-	if err == unix.EAGAIN {
-		return nil
+	if err == unix.EAGAIN { // the next event resumes the operation
+		return false, nil
 	}
-	return fmt.Errorf("%s: %w", call, err)
+	return false, fmt.Errorf("serve a response: %w", err)
 }
 
 // threadTime is the CPU time of the calling thread.
 func threadTime() (time.Duration, error) {
 	var ru unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_THREAD, &ru); err != nil {
-		return 0, fmt.Errorf("getrusage: %w", err)
-	}
-	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano()), nil
+	err := unix.Getrusage(unix.RUSAGE_THREAD, &ru)
+	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano()), os.NewSyscallError("getrusage", err)
 }

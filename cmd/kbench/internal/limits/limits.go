@@ -9,10 +9,12 @@
 package limits
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"slices"
@@ -59,9 +61,7 @@ func Measure(ctx context.Context, dir string, each time.Duration) (*Limits, erro
 		name    string
 		measure func(ctx context.Context, dir string, each time.Duration) error
 	}{
-		{"synced appends", l.syncAppends},
-		{"synced overwrites", l.syncOverwrites},
-		{"synced stream", l.syncedStream},
+		{"synced writes", l.syncedWrites},
 		{"sendfile", l.sendfile},
 		{"sendfile responses", l.sendfileAnswers},
 		{"memory copy", l.memoryCopy},
@@ -78,13 +78,16 @@ func Measure(ctx context.Context, dir string, each time.Duration) (*Limits, erro
 	return l, nil
 }
 
-// withFile runs f with a new file in dir and removes the file.
-func withFile(dir string, f func(*os.File) error) (err error) {
+// withFile runs f with a new file of that size in dir and removes the file.
+func withFile(dir string, size int, f func(*os.File) error) (err error) {
 	file, err := os.CreateTemp(dir, "kbench-limits-*")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
+	if _, err := file.Write(make([]byte, size)); err != nil {
+		return err
+	}
 	return f(file)
 }
 
@@ -101,38 +104,24 @@ func timed(ctx context.Context, each time.Duration, most int, step func(i int) e
 	return float64(n) / time.Since(start).Seconds(), nil
 }
 
-func (l *Limits) syncAppends(ctx context.Context, dir string, each time.Duration) error {
-	return withFile(dir, func(f *os.File) (err error) {
-		block := make([]byte, syncBlockBytes)
-		l.SyncAppends, err = timed(ctx, each, maxSyncedBytes/syncBlockBytes, func(i int) error {
-			return writeSync(f, block, int64(i)*syncBlockBytes)
-		})
-		return err
-	})
-}
-
-func (l *Limits) syncOverwrites(ctx context.Context, dir string, each time.Duration) error {
-	return withFile(dir, func(f *os.File) (err error) {
-		if err := writeSync(f, make([]byte, fileBytes), 0); err != nil {
+func (l *Limits) syncedWrites(ctx context.Context, dir string, each time.Duration) (failed error) {
+	// rate overwrites a file of that size, or appends to an empty one.
+	rate := func(blockBytes, size int) (perSecond float64) {
+		block := make([]byte, blockBytes)
+		failed = cmp.Or(failed, withFile(dir, size, func(f *os.File) (err error) {
+			if err := writeSync(f, nil, 0); err != nil {
+				return err
+			}
+			perSecond, err = timed(ctx, each, maxSyncedBytes/blockBytes, func(i int) error {
+				return writeSync(f, block, int64(i*blockBytes%cmp.Or(size, maxSyncedBytes)))
+			})
 			return err
-		}
-		block := make([]byte, syncBlockBytes)
-		l.SyncOverwrites, err = timed(ctx, each, maxSyncedBytes/syncBlockBytes, func(i int) error {
-			return writeSync(f, block, int64(i)*syncBlockBytes%fileBytes)
-		})
-		return err
-	})
-}
-
-func (l *Limits) syncedStream(ctx context.Context, dir string, each time.Duration) error {
-	return withFile(dir, func(f *os.File) error {
-		block := make([]byte, streamBlockBytes)
-		rate, err := timed(ctx, each, maxSyncedBytes/streamBlockBytes, func(i int) error {
-			return writeSync(f, block, int64(i)*streamBlockBytes)
-		})
-		l.SyncedBytes = rate * streamBlockBytes
-		return err
-	})
+		}))
+		return perSecond
+	}
+	l.SyncAppends, l.SyncOverwrites = rate(syncBlockBytes, 0), rate(syncBlockBytes, fileBytes)
+	l.SyncedBytes = rate(streamBlockBytes, 0) * streamBlockBytes
+	return failed
 }
 
 // loopback runs serve on one end of a loopback TCP connection and use on the other, and joins their errors.
@@ -158,24 +147,17 @@ func loopback(serve, use func(*net.TCPConn) error) error {
 }
 
 func (l *Limits) sendfile(ctx context.Context, dir string, each time.Duration) error {
-	return withFile(dir, func(f *os.File) error {
-		if _, err := f.Write(make([]byte, fileBytes)); err != nil {
-			return err
-		}
+	return withFile(dir, fileBytes, func(f *os.File) error {
 		return loopback(func(c *net.TCPConn) error { // the reader
 			raw, err := c.SyscallConn()
 			if err != nil {
 				return err
 			}
 			buf := make([]byte, streamBlockBytes)
-			for {
-				if _, err := wire.Drop(raw, buf, len(buf)); err != nil {
-					if errors.Is(err, io.ErrUnexpectedEOF) {
-						return nil
-					}
-					return err
-				}
+			if _, err := wire.Drop(raw, buf, math.MaxInt); !errors.Is(err, io.ErrUnexpectedEOF) {
+				return err
 			}
+			return nil
 		}, func(c *net.TCPConn) error {
 			rate, err := timed(ctx, each, 1<<20, func(int) error {
 				if _, err := f.Seek(0, io.SeekStart); err != nil {
@@ -202,18 +184,8 @@ func (l *Limits) memoryCopy(ctx context.Context, _ string, each time.Duration) e
 
 func (l *Limits) roundTrip(ctx context.Context, _ string, each time.Duration) error {
 	return loopback(func(c *net.TCPConn) error {
-		var b [1]byte
-		for {
-			if _, err := c.Read(b[:]); err != nil {
-				if err == io.EOF {
-					return nil
-				}
-				return err
-			}
-			if _, err := c.Write(b[:]); err != nil {
-				return err
-			}
-		}
+		_, err := io.Copy(struct{ io.Writer }{c}, struct{ io.Reader }{c}) // with read and write, not with splice
+		return err
 	}, func(c *net.TCPConn) error {
 		var b [1]byte
 		var took []time.Duration

@@ -1,7 +1,6 @@
 package limits
 
 import (
-	"fmt"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -13,13 +12,8 @@ func writeSync(f *os.File, p []byte, off int64) error {
 		return err
 	}
 	for {
-		err := unix.Fdatasync(int(f.Fd()))
-		if err == unix.EINTR {
-			continue
+		if err := unix.Fdatasync(int(f.Fd())); err != unix.EINTR {
+			return os.NewSyscallError("fdatasync "+f.Name(), err)
 		}
-		if err != nil {
-			return fmt.Errorf("fdatasync %s: %w", f.Name(), err)
-		}
-		return nil
 	}
 }

@@ -88,19 +88,9 @@ func (o *ConsumeOptions) reads(i int) []int32 {
 }
 
 // consumeLanes splits every consumer's partitions by leader.
-func consumeLanes(o *ConsumeOptions) []lane {
-	var lanes []lane
+func consumeLanes(o *ConsumeOptions) (lanes []lane) {
 	for i := range o.Consumers {
-		byAddr := make(map[string]int)
-		for _, p := range o.reads(i) {
-			at, ok := byAddr[o.Leaders[p]]
-			if !ok {
-				at = len(lanes)
-				byAddr[o.Leaders[p]] = at
-				lanes = append(lanes, lane{worker: i, addr: o.Leaders[p]})
-			}
-			lanes[at].partitions = append(lanes[at].partitions, p)
-		}
+		lanes = append(lanes, lanesOf(i, o.reads(i), o.Leaders, 0)...)
 	}
 	return lanes
 }

@@ -24,6 +24,7 @@ type rawConsumer struct {
 	groups    [][]int32
 	sent      []int64
 	request   []wire.FetchPosition
+	inFlight  int
 }
 
 func millis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }
@@ -86,17 +87,12 @@ func (c *rawConsumer) loop(ctx context.Context) error {
 	if err := c.conn.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	inFlight := 0
 	for g := range c.groups {
-		sent, err := c.send(g)
-		if err != nil {
+		if err := c.send(g); err != nil {
 			return err
 		}
-		if sent {
-			inFlight++
-		}
 	}
-	for inFlight > 0 && ctx.Err() == nil {
+	for ; c.inFlight > 0 && ctx.Err() == nil; c.inFlight-- {
 		corr, parts, err := c.reader.Next()
 		if err != nil {
 			return fmt.Errorf("fetch from %s: %w", c.addr, err)
@@ -111,12 +107,8 @@ func (c *rawConsumer) loop(ctx context.Context) error {
 		}
 		c.o.Incidents.throttled(millis(c.reader.ThrottleMs))
 		c.o.pause(ctx)
-		sent, err := c.send(g)
-		if err != nil {
+		if err := c.send(g); err != nil {
 			return err
-		}
-		if !sent {
-			inFlight--
 		}
 	}
 	return nil
@@ -151,8 +143,8 @@ func (c *rawConsumer) advance(parts []wire.FetchedPartition, g int, now int64) e
 	return nil
 }
 
-// send sends the next fetch of a group; false when the group has nothing left to read.
-func (c *rawConsumer) send(g int) (bool, error) {
+// send sends the next fetch of a group, unless it has nothing left to read.
+func (c *rawConsumer) send(g int) error {
 	left := c.groups[g][:0]
 	c.request = c.request[:0]
 	for _, id := range c.groups[g] {
@@ -169,11 +161,11 @@ func (c *rawConsumer) send(g int) (bool, error) {
 	}
 	c.groups[g] = left
 	if len(left) == 0 {
-		return false, nil
+		return nil
 	}
-	c.sent[g] = pace.Now()
+	c.sent[g], c.inFlight = pace.Now(), c.inFlight+1
 	if err := c.writer.Send(int32(g), c.request); err != nil {
-		return false, fmt.Errorf("fetch from %s: %w", c.addr, err)
+		return fmt.Errorf("fetch from %s: %w", c.addr, err)
 	}
-	return true, nil
+	return nil
 }

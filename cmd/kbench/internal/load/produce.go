@@ -3,7 +3,9 @@ package load
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -136,21 +138,23 @@ type lane struct {
 }
 
 // rawLanes splits every producer's partitions by leader. Producers begin at different partitions.
-func rawLanes(producers int, leaders map[int32]string) []lane {
-	var lanes []lane
+func rawLanes(producers int, leaders map[int32]string) (lanes []lane) {
+	all := slices.Sorted(maps.Keys(leaders))
 	for i := range producers {
-		byAddr := make(map[string]int)
-		for k := range len(leaders) {
-			p := int32((k + i) % len(leaders))
-			at, ok := byAddr[leaders[p]]
-			if !ok {
-				at = len(lanes)
-				byAddr[leaders[p]] = at
-				lanes = append(lanes, lane{worker: i, addr: leaders[p]})
-			}
-			lanes[at].partitions = append(lanes[at].partitions, p)
-			lanes[at].share += 1 / float64(len(leaders)*producers)
+		first := i % len(all)
+		lanes = append(lanes, lanesOf(i, slices.Concat(all[first:], all[:first]), leaders, 1/float64(len(all)*producers))...)
+	}
+	return lanes
+}
+
+// lanesOf splits a worker's partitions by leader. Each partition has that share.
+func lanesOf(worker int, partitions []int32, leaders map[int32]string, share float64) (lanes []lane) {
+	for _, p := range partitions {
+		at := slices.IndexFunc(lanes, func(l lane) bool { return l.addr == leaders[p] })
+		if at < 0 {
+			at, lanes = len(lanes), append(lanes, lane{worker: worker, addr: leaders[p]})
 		}
+		lanes[at].partitions, lanes[at].share = append(lanes[at].partitions, p), lanes[at].share+share
 	}
 	return lanes
 }

@@ -74,7 +74,7 @@ func (p *replayer) connectToCoordinators() (err error) {
 // retry repeats f while a coordinator is not ready, or is still completing the previous transaction.
 func retry(ctx context.Context, f func() error) error {
 	for {
-		if err := f(); !transient(err) || pace.SleepUntil(ctx, pace.Now()+int64(retryBackoff)) != nil {
+		if err := f(); !transient(err) || pace.Sleep(ctx, retryBackoff) != nil {
 			return err
 		}
 	}

@@ -41,6 +41,9 @@ func SleepUntil(ctx context.Context, t int64) error {
 	return ctx.Err()
 }
 
+// Sleep is SleepUntil for a duration.
+func Sleep(ctx context.Context, d time.Duration) error { return SleepUntil(ctx, Now()+int64(d)) }
+
 // Schedule is when events are due, in nanoseconds of Now's clock.
 type Schedule struct {
 	Start    int64

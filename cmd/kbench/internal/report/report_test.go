@@ -77,8 +77,8 @@ func TestLiveIsSilentOnAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	l := StartLive(f, func(time.Duration) string { t.Error("state asked for"); return "" })
-	l.Stop()
+	stop := StartLive(f, func(time.Duration) string { t.Error("state asked for"); return "" })
+	stop()
 	if st, err := f.Stat(); err != nil || st.Size() != 0 {
 		t.Errorf("%v, %v", st, err)
 	}

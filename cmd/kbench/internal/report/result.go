@@ -340,14 +340,15 @@ func WriteJSON(name string, v any) error {
 	if err != nil {
 		return fmt.Errorf("encode result: %w", err)
 	}
-	tmp := name + ".tmp"
-	if err := os.WriteFile(tmp, append(b, '\n'), 0o644); err != nil {
+	return Replace(name, append(b, '\n'))
+}
+
+// Replace writes a file of results atomically.
+func Replace(name string, content []byte) error {
+	if err := os.WriteFile(name+".tmp", content, 0o644); err != nil {
 		return fmt.Errorf("write result: %w", err)
 	}
-	if err := os.Rename(tmp, name); err != nil {
-		return fmt.Errorf("write result: %w", err)
-	}
-	return nil
+	return os.Rename(name+".tmp", name)
 }
 
 // WriteLine writes the result as one line of JSON.
