@@ -15,34 +15,34 @@ const (
 )
 
 // limit says what made bad fail, the lowest failed step above best. shortFailure is the lowest failed short step.
-func (s *Search) limit(best, bad, shortFailure *report.Step) (limit, reason string, _ error) {
+func (s *Search) limit(best, bad, shortFailure *report.Step) (limit, reason string) {
 	if bad == nil {
-		return report.LimitMaxRate, "--max-rate, so the cluster may sustain more", nil
+		return report.LimitMaxRate, "--max-rate, so the cluster may sustain more"
 	}
 	at := "at " + report.Rate(bad.BytesPerSecond)
 	switch {
 	case bad.Throttled && s.quota != nil && s.quota.Achieved > 0:
 		return report.LimitQuota, "a quota: the cluster throttled kbench to about " +
-			report.Rate(s.quota.BytesPerSecond*s.quota.Achieved/s.quota.Rate), nil
+			report.Rate(s.quota.BytesPerSecond*s.quota.Achieved/s.quota.Rate)
 	case bad.Throttled:
-		return report.LimitQuota, "a quota: the cluster throttled kbench " + at, nil
+		return report.LimitQuota, "a quota: the cluster throttled kbench " + at
 	}
 	if why := s.ownLimit(best, bad); why != "" {
-		return report.LimitKbench, "kbench itself: " + at + " " + why, nil
+		return report.LimitKbench, "kbench itself: " + at + " " + why
 	}
 	// A producer has a fixed number of bytes in flight, so a long round trip limits it before the cluster does.
 	if s.FixedProducers && best != nil && shortFailure != nil &&
 		shortFailure.Rate <= best.Rate*probeFactor && shortFailure.Rate*probeFactor <= s.Max && !busy(bad) {
-		probe, err := s.run(report.Step{Rate: shortFailure.Rate * probeFactor, MoreProducers: true})
-		if err != nil || probe.Sustained {
+		probe := s.run(report.Step{Rate: shortFailure.Rate * probeFactor, MoreProducers: true})
+		if probe.Sustained {
 			return report.LimitKbench, fmt.Sprintf("kbench itself: with more than its %d producers, a short step reached %s", s.Producers,
-				report.Rate(probe.BytesPerSecond)), err
+				report.Rate(probe.BytesPerSecond))
 		}
 	}
 	if why := s.doubt(bad); why != "" {
-		return report.LimitUnknown, "kbench or the cluster: " + at + " " + why, nil
+		return report.LimitUnknown, "kbench or the cluster: " + at + " " + why
 	}
-	return report.LimitCluster, s.againstCluster(bad, at), nil
+	return report.LimitCluster, s.againstCluster(bad, at)
 }
 
 // busy reports whether the CPUs of kbench's machine were a bottleneck in a step.

@@ -53,48 +53,47 @@ type Search struct {
 
 	steps []*report.Step
 	quota *report.Step // the step that has measured a quota, or nil
+	err   error        // of Try. All later steps fail without running, so every phase of the search ends.
 }
 
 // Run returns all steps and the limit, and the step that is the result. That step is nil if no rate was sustained.
-func (s *Search) Run() (_ *report.Capacity, best *report.Step, err error) {
-	if s.Max == 0 {
-		s.Max = highest
-	}
+func (s *Search) Run() (_ *report.Capacity, best *report.Step, _ error) {
+	s.Max = cmp.Or(s.Max, highest)
 	s.Start = min(s.Start, s.Max)
-	good, bad, err := s.bracket()
-	if err == nil && good != nil && !s.throttled() { // under a quota, short steps say nothing more
-		good, bad, err = s.narrow(good, bad, false)
+	good, bad := s.bracket()
+	if good != nil && !s.throttled() { // under a quota, short steps say nothing more
+		good, bad = s.narrow(good, bad, false)
 	}
 	shortFailure := bad
-	if err == nil && good != nil {
-		best, bad, err = s.confirm(good.Rate)
+	if good != nil {
+		best, bad = s.confirm(good.Rate)
 	}
-	if err == nil && best != nil {
-		best, bad, err = s.narrow(best, bad, true)
+	if best != nil {
+		best, bad = s.narrow(best, bad, true)
 	}
-	if err == nil && best != nil && s.throttled() && s.quota == nil { // only the last steps have met it
-		if best, bad, err = s.confirm(best.Rate); err == nil && best != nil {
-			best, bad, err = s.bisect(best, bad, true)
+	if best != nil && s.throttled() && s.quota == nil { // only the last steps have met it
+		if best, bad = s.confirm(best.Rate); best != nil {
+			best, bad = s.bisect(best, bad, true)
 		}
 	}
-	if err != nil {
-		return nil, nil, err
+	if s.err != nil {
+		return nil, nil, s.err
 	}
 	found := &report.Capacity{Producers: s.Producers}
 	if best != nil {
 		found.RecordsPerSecond, found.BytesPerSecond, found.P99, found.Seconds = best.Rate, best.BytesPerSecond, best.P99, best.Seconds
 	}
-	found.Limit, found.Reason, err = s.limit(best, bad, shortFailure)
+	found.Limit, found.Reason = s.limit(best, bad, shortFailure)
 	found.Steps = s.steps
-	return found, best, err
+	return found, best, s.err
 }
 
 // try runs a step, and repeats it once if a hiccup can have made it fail. That is so for any short step, and for a long
 // one that went worse than one at a higher rate.
-func (s *Search) try(rate float64, long bool) (*report.Step, error) {
-	step, err := s.run(report.Step{Rate: rate, Long: long})
-	if err != nil || step.Sustained || step.Throttled {
-		return step, err
+func (s *Search) try(rate float64, long bool) *report.Step {
+	step := s.run(report.Step{Rate: rate, Long: long})
+	if step.Sustained || step.Throttled {
+		return step
 	}
 	wentBetter := func(other *report.Step) bool {
 		const headroom = 1.25 // near the highest throughput, a high latency is no surprise
@@ -106,28 +105,28 @@ func (s *Search) try(rate float64, long bool) (*report.Step, error) {
 	if !long || slices.ContainsFunc(s.steps, wentBetter) {
 		return s.run(report.Step{Rate: rate, Long: long})
 	}
-	return step, nil
+	return step
 }
 
 func (s *Search) throttled() bool {
 	return slices.ContainsFunc(s.steps, func(step *report.Step) bool { return step.Throttled && !step.Sustained })
 }
 
-func (s *Search) run(step report.Step) (*report.Step, error) {
+func (s *Search) run(step report.Step) *report.Step {
 	if step.Producers = s.Producers; step.MoreProducers {
 		step.Producers = min(2*s.Producers, s.MaxProducers)
 	}
 	s.steps = append(s.steps, &step)
-	return &step, s.Try(&step)
+	if s.err == nil {
+		s.err = s.Try(&step)
+	}
+	return &step
 }
 
 // bracket returns the highest sustained step, and the lowest failed step above it. Either can be nil.
-func (s *Search) bracket() (good, bad *report.Step, _ error) {
+func (s *Search) bracket() (good, bad *report.Step) {
 	for rate, late := s.Start, 0; ; rate = min(2*rate, s.Max) {
-		step, err := s.try(rate, false)
-		if err != nil {
-			return nil, nil, err
-		}
+		step := s.try(rate, false)
 		if step.Sustained {
 			good, bad, late = step, nil, 0
 		} else if late++; bad == nil {
@@ -138,80 +137,70 @@ func (s *Search) bracket() (good, bad *report.Step, _ error) {
 		}
 	}
 	for good == nil && bad.Rate/2 >= lowest*s.Start {
-		step, err := s.try(bad.Rate/2, false)
-		if err != nil || step.Sustained {
-			return step, bad, err
+		step := s.try(bad.Rate/2, false)
+		if step.Sustained {
+			return step, bad
 		}
 		if !step.Behind && !step.Throttled && !bad.Behind && step.P99 > bad.P99*3/4 {
-			return nil, step, nil // the latency does not come from the load
+			return nil, step // the latency does not come from the load
 		}
 		bad = step
 	}
-	return good, bad, nil
+	return good, bad
 }
 
 // narrow bisects, and goes on with more producers whenever they sustain more than the rate that failed.
-func (s *Search) narrow(good, bad *report.Step, long bool) (_, _ *report.Step, err error) {
+func (s *Search) narrow(good, bad *report.Step, long bool) (_, _ *report.Step) {
 	for {
-		good, bad, err = s.bisect(good, bad, long)
-		if err != nil || bad == nil || s.throttled() || s.FixedProducers || s.Producers >= s.MaxProducers {
-			return good, bad, err
+		good, bad = s.bisect(good, bad, long)
+		if bad == nil || s.throttled() || s.FixedProducers || s.Producers >= s.MaxProducers {
+			return good, bad
 		}
-		step, err := s.run(report.Step{Rate: min(bad.Rate*(1+s.Precision), s.Max), Long: long, MoreProducers: true})
-		if err != nil || !step.Sustained {
-			return good, bad, err
+		step := s.run(report.Step{Rate: min(bad.Rate*(1+s.Precision), s.Max), Long: long, MoreProducers: true})
+		if !step.Sustained {
+			return good, bad
 		}
 		s.Producers, step.MoreProducers = step.Producers, false
-		if good, bad, err = s.climb(step); err != nil {
-			return nil, nil, err
-		}
+		good, bad = s.climb(step)
 	}
 }
 
 // climb raises the rate of a sustained step until it fails. bad is nil if Max is sustained.
-func (s *Search) climb(from *report.Step) (good, bad *report.Step, _ error) {
+func (s *Search) climb(from *report.Step) (good, bad *report.Step) {
 	const stride = 1.4
 	for good = from; good.Rate < s.Max; {
-		step, err := s.try(min(stride*good.Rate, s.Max), good.Long)
-		if err != nil || !step.Sustained {
-			return good, step, err
+		step := s.try(min(stride*good.Rate, s.Max), good.Long)
+		if !step.Sustained {
+			return good, step
 		}
 		good = step
 	}
-	return good, nil, nil
+	return good, nil
 }
 
 // bisect narrows the gap between a sustained step and a failed one, which may be nil.
-func (s *Search) bisect(good, bad *report.Step, long bool) (_, _ *report.Step, _ error) {
+func (s *Search) bisect(good, bad *report.Step, long bool) (_, _ *report.Step) {
 	const rounding = 1e-9
 	for bad != nil && bad != s.quota && bad.Rate > good.Rate*(1+s.Precision+rounding) {
-		step, err := s.try(math.Sqrt(good.Rate*bad.Rate), long)
-		if err != nil {
-			return nil, nil, err
-		}
+		step := s.try(math.Sqrt(good.Rate*bad.Rate), long)
 		if step.Sustained {
 			good = step
 		} else {
 			bad = step
 		}
 	}
-	return good, bad, nil
+	return good, bad
 }
 
 // confirm runs long steps, beginning at rate, until it has a sustained one and a failed one above it. good is nil if
 // even the lowest rate fails, and bad is nil if Max is sustained.
-func (s *Search) confirm(rate float64) (good, bad *report.Step, _ error) {
+func (s *Search) confirm(rate float64) (good, bad *report.Step) {
 	for stride := s.Precision; rate >= lowest*s.Start; stride *= 2 {
 		if s.quota == nil && s.throttled() {
-			if err := s.measureQuota(); err != nil {
-				return nil, nil, err
-			}
+			s.measureQuota()
 			good, bad, rate, stride = nil, nil, s.Max, s.Precision
 		}
-		step, err := s.try(rate, true)
-		if err != nil {
-			return nil, nil, err
-		}
+		step := s.try(rate, true)
 		if step.Sustained {
 			good, rate = step, min(rate*(1+stride), s.Max)
 		} else if bad, rate = step, rate/(1+stride); step.Behind && step.Achieved > step.Rate/2 {
@@ -221,19 +210,16 @@ func (s *Search) confirm(rate float64) (good, bad *report.Step, _ error) {
 			break
 		}
 	}
-	return good, cmp.Or(bad, s.quota), nil
+	return good, cmp.Or(bad, s.quota)
 }
 
 // measureQuota finds what the cluster lets through after a quota's burst, and lowers Max to a little less. It takes
 // the better of two steps, because a pause lowers the result of one.
-func (s *Search) measureQuota() error {
+func (s *Search) measureQuota() {
 	const overload, margin = 1.5, 0.98
 	first := s.steps[slices.IndexFunc(s.steps, func(step *report.Step) bool { return step.Throttled && !step.Sustained })]
 	for range 2 {
-		step, err := s.run(report.Step{Rate: min(overload*first.Rate, s.Max), Long: true, PastBurst: true})
-		if err != nil {
-			return err
-		}
+		step := s.run(report.Step{Rate: min(overload*first.Rate, s.Max), Long: true, PastBurst: true})
 		if s.quota == nil || step.Achieved > s.quota.Achieved {
 			s.quota = step
 		}
@@ -241,5 +227,4 @@ func (s *Search) measureQuota() error {
 	if s.Max = s.quota.Rate; s.quota.Achieved > 0 {
 		s.Max = min(s.Max, margin*s.quota.Achieved)
 	}
-	return nil
 }
