@@ -146,8 +146,12 @@ func (s *session) compact(r *report.Compaction) error {
 	}
 	w := load.NewWindow(0, s.o.Duration)
 	err = s.measure(w, func(time.Duration) string { return clock(w) + "  compacting" }, func(ctx context.Context) error {
-		if err := t.alterConfig(ctx, "cleanup.policy", "compact"); err != nil {
-			return err
+		altered, err := t.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, t.topics[0])
+		for _, a := range altered {
+			err = errors.Join(err, a.Err)
+		}
+		if err != nil {
+			return fmt.Errorf("set cleanup.policy of topic %s: %w", t.topics[0], err)
 		}
 		for pace.Now() < w.End {
 			time.Sleep(compactPoll)
@@ -194,15 +198,4 @@ func (t *target) partitionBytes(ctx context.Context) (int64, error) {
 		return 0, fmt.Errorf("no broker reports the size of topic %s", t.topics[0])
 	}
 	return size, nil
-}
-
-func (t *target) alterConfig(ctx context.Context, key, value string) error {
-	altered, err := t.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: key, Value: &value}}, t.topics[0])
-	for _, a := range altered {
-		err = errors.Join(err, a.Err)
-	}
-	if err != nil {
-		return fmt.Errorf("set %s of topic %s: %w", key, t.topics[0], err)
-	}
-	return nil
 }

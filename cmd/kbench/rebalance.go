@@ -133,7 +133,11 @@ func (s *session) rebalance(group *members.Group, o *rebalanceOptions) error {
 	times := latency.NewSet(1)
 	now := pace.Now()
 	w := load.Window{Start: began, From: now, End: now + int64(unlimited)}
-	err = s.measure(w, rebalanceState(w, times), func(ctx context.Context) error { return comeAndGo(ctx, group, s.o.Duration, times[0]) })
+	state := func(time.Duration) string {
+		t := times.Total()
+		return fmt.Sprintf("%s  %d rebalances, %s each", clock(w), t.Count, report.Duration(t.Mean))
+	}
+	err = s.measure(w, state, func(ctx context.Context) error { return comeAndGo(ctx, group, s.o.Duration, times[0]) })
 	r.Latency, r.Waits = times.Total(), group.Waits()
 	if b := s.result.Broker; b != nil && r.Latency.Count > 0 {
 		r.BrokerCPUSeconds = b.CPUSeconds / float64(r.Latency.Count)
@@ -156,14 +160,6 @@ func comeAndGo(ctx context.Context, group *members.Group, d time.Duration, times
 		times.Record(left, 1)
 	}
 	return nil
-}
-
-// rebalanceState returns the text of the live line.
-func rebalanceState(w load.Window, times latency.Set) func(time.Duration) string {
-	return func(time.Duration) string {
-		t := times.Total()
-		return fmt.Sprintf("%s  %d rebalances, %s each", clock(w), t.Count, report.Duration(t.Mean))
-	}
 }
 
 const (

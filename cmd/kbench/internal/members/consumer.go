@@ -53,21 +53,16 @@ func (c *consumer) step() (pause time.Duration, err error) {
 	}
 	c.epoch, c.reported = resp.MemberEpoch, true
 	if resp.Assignment != nil {
-		c.take(resp.Assignment.Topics)
+		c.partitions, c.reported = nil, false
+		for _, t := range resp.Assignment.Topics {
+			c.topic, c.partitions = t.TopicID, t.Partitions
+		}
 	}
 	c.group.holding(c.member, holding{c.epoch, c.partitions}, asked)
 	if !c.reported {
 		return 0, nil
 	}
 	return time.Duration(resp.HeartbeatIntervalMillis) * time.Millisecond, nil
-}
-
-// take applies an assignment to the member.
-func (c *consumer) take(topics []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic) {
-	c.partitions, c.reported = nil, false
-	for _, t := range topics {
-		c.topic, c.partitions = t.TopicID, t.Partitions
-	}
 }
 
 func (c *consumer) request(epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
@@ -82,8 +77,7 @@ func (c *consumer) send(req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.Consumer
 		return nil, err
 	}
 	resp := r.(*kmsg.ConsumerGroupHeartbeatResponse)
-	err = kerr.ErrorForCode(resp.ErrorCode)
-	return resp, err
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // quit implements protocol.

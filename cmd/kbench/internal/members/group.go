@@ -41,14 +41,14 @@ type Group struct {
 	o       *Options
 	members []*member // in the order of joining
 	wg      sync.WaitGroup
-	waits   latency.Set // how long members waited for their assignments
+	waits   latency.Set     // how long members waited for their assignments
+	failed  context.Context // its cause is the first failure of a member
+	fail    context.CancelCauseFunc
 
-	mu     sync.Mutex
-	holds  map[*member]holding
-	after  int32 // the latest assignment before the current rebalance
-	err    error
-	change chan struct{} // closed when the current rebalance has reached all members, or err is set
-	at     int64         // when change was closed, in pace.Now time
+	mu      sync.Mutex
+	holds   map[*member]holding
+	after   int32      // the latest assignment before the current rebalance
+	reached chan int64 // gets the pace.Now at which the current rebalance has reached all members; nil after that
 }
 
 // holding is a member's assignment and its number, which is the classic generation or the member
@@ -60,7 +60,8 @@ type holding struct {
 
 // NewGroup returns a group without members.
 func NewGroup(o *Options) *Group {
-	return &Group{o: o, holds: make(map[*member]holding), waits: latency.NewSet(1)}
+	failed, fail := context.WithCancelCause(context.Background())
+	return &Group{o: o, holds: make(map[*member]holding), waits: latency.NewSet(1), failed: failed, fail: fail}
 }
 
 // Join adds n members at once, and returns the time until every member had its assignment.
@@ -121,35 +122,34 @@ func (g *Group) Close() error {
 	})
 	g.wg.Wait()
 	cut.Stop()
-	return g.err
+	return context.Cause(g.failed)
 }
 
 // changes applies a membership change, and waits until the resulting assignment has reached all
 // members.
 func (g *Group) changes(ctx context.Context, change func()) (time.Duration, error) {
 	g.mu.Lock()
-	for _, h := range g.holds {
-		g.after = max(g.after, h.assignment)
-	}
-	changed := make(chan struct{})
-	g.change = changed
+	reached := make(chan int64, 1)
+	g.after, g.reached = max(g.after, g.newest()), reached
 	change()
 	began := pace.Now()
 	g.mu.Unlock()
 	select {
-	case <-changed:
+	case at := <-reached:
+		return time.Duration(at - began), context.Cause(g.failed)
+	case <-g.failed.Done():
+		return 0, context.Cause(g.failed)
 	case <-ctx.Done():
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.change = nil
-	switch {
-	case g.err != nil:
-		return 0, g.err
-	case ctx.Err() != nil:
 		return 0, fmt.Errorf("%s: %w", g.progress(), ctx.Err())
 	}
-	return time.Duration(g.at - began), nil
+}
+
+// newest returns the latest assignment that any member has.
+func (g *Group) newest() (assignment int32) {
+	for _, h := range g.holds {
+		assignment = max(assignment, h.assignment)
+	}
+	return assignment
 }
 
 // holding records a member's assignment, and when the member requested it.
@@ -163,10 +163,9 @@ func (g *Group) holding(m *member, h holding, asked int64) {
 		g.waits[0].Record(time.Duration(pace.Now()-asked), 1)
 	}
 	g.holds[m] = h
-	if g.change != nil && g.err == nil && g.settled(h.assignment) {
-		g.at = pace.Now()
-		close(g.change)
-		g.change = nil
+	if g.reached != nil && g.settled(h.assignment) {
+		g.reached <- pace.Now()
+		g.reached = nil
 	}
 }
 
@@ -201,10 +200,9 @@ func (g *Group) settled(newest int32) bool {
 
 // progress describes the state of the current rebalance.
 func (g *Group) progress() string {
-	var newest int32
-	for _, h := range g.holds {
-		newest = max(newest, h.assignment)
-	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	newest := g.newest()
 	have, owned := 0, 0
 	for _, h := range g.holds {
 		if h.assignment == newest {
@@ -214,18 +212,4 @@ func (g *Group) progress() string {
 	}
 	return fmt.Sprintf("%d of %d members have assignment %d, and %d of %d partitions are assigned",
 		have, len(g.holds), newest, owned, g.o.Partitions)
-}
-
-// fail ends the current rebalance with an error.
-func (g *Group) fail(err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.err != nil {
-		return
-	}
-	g.err = err
-	if g.change != nil {
-		close(g.change)
-		g.change = nil
-	}
 }
