@@ -25,21 +25,18 @@ const maxRounds = 1000
 // compareOptions holds the options of kbench compare.
 type compareOptions struct {
 	systemOptions
-	rounds     int
-	duration   time.Duration
-	warmUp     time.Duration
-	prime      time.Duration
-	maxWarmUp  time.Duration
-	out        string
-	limits     bool
-	limitsTime time.Duration
-	maxOthers  float64
-	short      bool
-	targets    bool
+	comparison.Options // without the scenario
+	out                string
+	limits             bool
+	limitsTime         time.Duration
+	targets            bool
 }
 
 func newCompareCommand() *cobra.Command {
-	o := new(compareOptions)
+	o := &compareOptions{Options: comparison.Options{
+		Exec: comparison.Execute, Settle: comparison.Settle, AwaitRemoval: comparison.AwaitRemoval, Evict: comparison.Evict,
+		DeleteTopics: deleteTopics, Now: time.Now,
+	}}
 	cmd := &cobra.Command{
 		Use:   "compare [NAME=]HOST:PORT... [SCENARIO...]",
 		Short: "Run the same workloads on two or more systems, and say which is better",
@@ -64,20 +61,20 @@ through ssh. --hosts runs the load on other hosts. --systems names a JSON file w
 		Example: `  kbench compare kserver-1:9092 kafka-1:9092
   kbench compare new=kserver-1:9093 old=kafka-1:9093 --command-config new.properties --command-config old.properties --out results
   kbench compare new=kserver-1:9092 old=kafka-1:9092 --topic-config flush.messages=1 --rounds 10 latency mine.scenario`,
-		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args) },
+		RunE: o.run,
 	}
 	f := cmd.Flags()
 	o.systemOptions.register(f)
-	f.IntVar(&o.rounds, "rounds", 3, "number of measured rounds; 5 for built-in scenarios")
-	f.DurationVarP(&o.duration, "duration", "d", 5*time.Second, "measured duration of each run")
-	f.BoolVar(&o.short, "short", false, "use --duration even if a scenario asks for longer runs")
+	f.IntVar(&o.Rounds, "rounds", 3, "number of measured rounds; 5 for built-in scenarios")
+	f.DurationVarP(&o.Duration, "duration", "d", 5*time.Second, "measured duration of each run")
+	f.BoolVar(&o.Short, "short", false, "use --duration even if a scenario asks for longer runs")
 	f.BoolVar(&o.targets, "targets", false, "report which of the scenarios' targets for kserver are met")
-	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
-	f.DurationVar(&o.prime, "prime", 3*time.Second, "duration of each run in the unmeasured first round")
-	f.DurationVar(&o.maxWarmUp, "max-warm-up", 3*time.Minute,
+	f.DurationVar(&o.WarmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
+	f.DurationVar(&o.Prime, "prime", 3*time.Second, "duration of each run in the unmeasured first round")
+	f.DurationVar(&o.MaxWarmUp, "max-warm-up", 3*time.Minute,
 		"how long each system may then take to settle in a scenario, but at least four passes; 0 measures it as it is")
 	f.StringVar(&o.out, "out", "", "directory for the results")
-	f.Float64Var(&o.maxOthers, "max-others", 0.35,
+	f.Float64Var(&o.MaxOthers, "max-others", 0.35,
 		"repeat a run, at most twice, if other processes use more than this many cores; 0 is no limit")
 	f.BoolVar(&o.limits, "limits", true, "measure this machine's limits first; off for built-in scenarios")
 	f.DurationVar(&o.limitsTime, "limits-time", 300*time.Millisecond, "duration of each measurement of a machine limit")
@@ -86,18 +83,19 @@ through ssh. --hosts runs the load on other hosts. --systems names a JSON file w
 
 func (o *compareOptions) run(cmd *cobra.Command, args []string) error {
 	var c check
-	c.rule(o.rounds >= 1 && o.rounds <= maxRounds, "--rounds must be 1 to %d", maxRounds)
-	c.rule(o.duration > 0 && o.prime > 0 && o.limitsTime > 0, "--duration, --prime and --limits-time must be positive")
-	c.rule(o.warmUp >= 0 && o.maxWarmUp >= 0 && o.maxOthers >= 0, "--warm-up, --max-warm-up and --max-others must not be negative")
+	c.rule(o.Rounds >= 1 && o.Rounds <= maxRounds, "--rounds must be 1 to %d", maxRounds)
+	c.rule(o.Duration > 0 && o.Prime > 0 && o.limitsTime > 0, "--duration, --prime and --limits-time must be positive")
+	c.rule(o.WarmUp >= 0 && o.MaxWarmUp >= 0 && o.MaxOthers >= 0, "--warm-up, --max-warm-up and --max-others must not be negative")
 	if err := c.err(); err != nil {
 		return err
 	}
+	o.Progress = cmd.ErrOrStderr()
 	plans, err := o.plan(cmd, args)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
 	// Fail now, and not after minutes of measuring.
-	for _, s := range plans[0].Systems {
+	for _, s := range o.Systems {
 		if err := withCluster(cmd.Context(), &s, func(*connection) {}); err != nil {
 			return fmt.Errorf("%s: %w", s.Name, err)
 		}
@@ -121,7 +119,7 @@ func (o *compareOptions) run(cmd *cobra.Command, args []string) error {
 			faulty = append(faulty, outcome.Scenario)
 		}
 	}
-	if len(plans[0].Systems) > 1 {
+	if len(o.Systems) > 1 {
 		err = results.WriteVerdicts(cmd.OutOrStdout())
 	}
 	if len(faulty) > 0 {
@@ -130,16 +128,22 @@ func (o *compareOptions) run(cmd *cobra.Command, args []string) error {
 	return err
 }
 
-// plan returns the checked options of each scenario.
-func (o *compareOptions) plan(cmd *cobra.Command, args []string) (plans []*comparison.Options, _ error) {
-	var addresses []string
-	var scenarios []*scenario.Scenario
+// plan completes the options, and returns a checked copy for each scenario.
+func (o *compareOptions) plan(cmd *cobra.Command, args []string) (plans []*comparison.Options, err error) {
+	var addresses, names []string
 	for _, arg := range args {
 		if isAddress(arg) {
 			addresses = append(addresses, arg)
-			continue
+		} else {
+			names = append(names, arg)
 		}
-		s, err := readScenario(arg)
+	}
+	if len(names) == 0 {
+		names = scenario.Usual
+	}
+	var scenarios []*scenario.Scenario
+	for _, name := range names {
+		s, err := readScenario(name)
 		if errors.Is(err, scenario.ErrExtension) {
 			return nil, fmt.Errorf("%w, and an address needs its port", err)
 		} else if err != nil {
@@ -150,45 +154,43 @@ func (o *compareOptions) plan(cmd *cobra.Command, args []string) (plans []*compa
 		}
 		scenarios = append(scenarios, s)
 	}
-	systems, err := o.read(addresses)
+	o.Systems, err = o.read(addresses)
 	if err != nil {
 		return nil, err
-	}
-	if len(scenarios) == 0 {
-		scenarios = scenario.Usual()
 	}
 	if cmd.Flags().Changed("scale") && slices.ContainsFunc(scenarios, func(s *scenario.Scenario) bool { return len(s.Traffic) == 0 }) {
 		return nil, errors.New("--scale needs scenarios with recorded traffic")
 	}
 	if f := cmd.Flags(); !slices.ContainsFunc(args, isScenarioFile) {
 		if o.limits = o.limits && f.Changed("limits"); !f.Changed("rounds") {
-			o.rounds = 5
+			o.Rounds = 5
 		}
 	}
-	self, err := os.Executable()
+	o.KBench, err = os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find the kbench executable: %w", err)
 	}
 	for _, s := range scenarios {
-		plan := &comparison.Options{
-			Scenario: s, Systems: systems, Rounds: o.rounds, Duration: o.duration, Short: o.short, WarmUp: o.warmUp, Prime: o.prime, KBench: self,
-			Exec: comparison.Execute, Settle: comparison.Settle, AwaitRemoval: comparison.AwaitRemoval, Evict: comparison.Evict,
-			DeleteTopics: deleteTopics, MaxWarmUp: o.maxWarmUp, Now: time.Now, MaxOthers: o.maxOthers, Progress: cmd.ErrOrStderr(),
-		}
+		plan := o.Options
+		plan.Scenario = s
 		if err := plan.Check(); err != nil {
 			return nil, err
 		}
-		plans = append(plans, plan)
+		plans = append(plans, &plan)
 	}
 	return plans, nil
 }
 
-// withCluster connects to a system, unless only other programs measure it.
+// withCluster connects to a system as its runs do, unless only other programs measure it.
 func withCluster(ctx context.Context, s *comparison.System, use func(*connection)) error {
 	if s.Address == "" {
 		return nil
 	}
-	c, err := connectTo(ctx, s)
+	o, err := parseConnection(append([]string{"--bootstrap-server", s.Address}, s.Args...))
+	if err != nil {
+		return err
+	}
+	c, err := connect(ctx, o)
 	if err == nil {
 		defer c.close()
 		use(c)
@@ -208,7 +210,7 @@ func (o *compareOptions) compare(cmd *cobra.Command, plan *comparison.Options) (
 	var machine *limits.Limits
 	if o.limits {
 		var err error
-		if machine, err = measureLimits(cmd.Context(), cmp.Or(dir, "."), o.limitsTime); err != nil {
+		if machine, err = limits.Measure(cmd.Context(), cmp.Or(dir, "."), o.limitsTime); err != nil {
 			return nil, err
 		}
 		machine.Dir = "" // the path is of no use to a reader of the report

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -122,13 +121,4 @@ func (o *systemOptions) args(file string) (args []string) {
 		}
 	})
 	return args
-}
-
-// connectTo connects to a system as its runs do.
-func connectTo(ctx context.Context, s *comparison.System) (*connection, error) {
-	o, err := parseConnection(append([]string{"--bootstrap-server", s.Address}, s.Args...))
-	if err != nil {
-		return nil, err
-	}
-	return connect(ctx, o)
 }

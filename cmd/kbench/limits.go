@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -25,7 +24,7 @@ With --limits, the other commands compare their results with these limits. Use a
 			if each <= 0 {
 				return fmt.Errorf("%w: --limits-time must be positive", errUsage)
 			}
-			l, err := measureLimits(cmd.Context(), dir, each)
+			l, err := limits.Measure(cmd.Context(), dir, each)
 			if err != nil {
 				return err
 			}
@@ -34,18 +33,10 @@ With --limits, the other commands compare their results with these limits. Use a
 					return err
 				}
 			}
-			return report.WriteLimits(cmd.OutOrStdout(), l)
+			return report.WriteRows(cmd.OutOrStdout(), report.LimitRows(l))
 		},
 	}
 	registerLimits(cmd.Flags(), &dir, &each)
 	cmd.Flags().StringVar(&jsonFile, "json", "", "also write the result to this file")
 	return cmd
-}
-
-func measureLimits(ctx context.Context, dir string, each time.Duration) (*limits.Limits, error) {
-	l, err := limits.Measure(ctx, dir, each)
-	if err != nil {
-		return nil, fmt.Errorf("limits of this machine: %w", err)
-	}
-	return l, nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -35,7 +36,7 @@ func (o *outputs) validate(c *check) {
 
 func (o *outputs) write(stdout io.Writer, r *report.Result) (err error) {
 	if o.jsonFile == toStdout {
-		err = r.WriteLine(stdout)
+		err = json.NewEncoder(stdout).Encode(r)
 	} else if err = r.WriteTable(stdout); o.jsonFile != "" {
 		err = errors.Join(err, report.WriteJSON(o.jsonFile, r))
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -36,11 +37,16 @@ func newScenariosCommand() *cobra.Command {
 			}
 			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(w, "NAME\tRUNS\tTITLE")
-			for _, s := range scenario.Usual() {
-				fmt.Fprintf(w, "%s\tby default\t%s\n", s.Name, s.Title)
-			}
-			for _, s := range scenario.Further() {
-				fmt.Fprintf(w, "%s\tif named\t%s\n", s.Name, s.Title)
+			for _, name := range slices.Concat(scenario.Usual, scenario.Further) {
+				s, err := scenario.BuiltIn(name)
+				if err != nil {
+					return err
+				}
+				runs := "if named"
+				if slices.Contains(scenario.Usual, name) {
+					runs = "by default"
+				}
+				fmt.Fprintf(w, "%s\t%s\t%s\n", name, runs, s.Title)
 			}
 			return w.Flush()
 		},

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kserver/cmd/kbench/integrity"
+	"kserver/cmd/kbench/internal/limits"
 	"kserver/cmd/kbench/internal/load"
 	"kserver/cmd/kbench/internal/pace"
 	"kserver/cmd/kbench/internal/report"
@@ -49,7 +50,7 @@ func begin(ctx context.Context, o *commonOptions) (*session, error) {
 		return nil, err
 	}
 	if o.limits {
-		l, err := measureLimits(ctx, o.limitsDir, o.limitsTime)
+		l, err := limits.Measure(ctx, o.limitsDir, o.limitsTime)
 		if err != nil {
 			return nil, err
 		}

@@ -48,11 +48,7 @@ func (c Command) Name() string { return c[0] }
 
 // ForRound returns the command with {round} replaced.
 func (c Command) ForRound(round int) Command {
-	out := make(Command, len(c))
-	for i, word := range c {
-		out[i] = strings.ReplaceAll(word, "{round}", strconv.Itoa(round))
-	}
-	return out
+	return strings.Fields(strings.ReplaceAll(c.String(), "{round}", strconv.Itoa(round)))
 }
 
 // String returns the command as it is written.
@@ -77,21 +73,13 @@ type Run struct {
 	Name    string
 	Command Command
 	Evict   bool // drop the system's files from the page cache before it
-	Beside  []Beside
-}
-
-// Beside is a run at the same time as another.
-type Beside struct {
-	Name    string
-	Command Command
+	Beside  []Run
 }
 
 // Ref names a figure of a run.
 type Ref struct {
 	Figure, Run string
 }
-
-func (r Ref) String() string { return r.Figure + "@" + r.Run }
 
 // Show is one line of the result.
 type Show struct {
@@ -112,15 +100,7 @@ type Target struct {
 
 // Met reports whether v meets the target.
 func (t Target) Met(v float64) bool {
-	switch t.Op {
-	case "<":
-		return v < t.Value
-	case "<=":
-		return v <= t.Value
-	case ">":
-		return v > t.Value
-	}
-	return v >= t.Value
+	return map[string]bool{"<": v < t.Value, "<=": v <= t.Value, ">": v > t.Value, ">=": v >= t.Value}[t.Op]
 }
 
 // String returns the target as it is written.
@@ -267,53 +247,45 @@ func (p *parser) line(line string) error {
 		return p.s.Traffic.Add(strings.Fields(line))
 	case "setup":
 		p.s.Setup = append(p.s.Setup, words)
-	case "run":
-		return p.run(words)
-	case "beside":
-		return p.beside(words)
+	case "run", "beside":
+		return p.run(words, word == "beside")
 	case "show":
 		return p.show(words)
-	case "headline":
-		return p.headline(rest)
-	case "target":
-		return p.target(words)
+	case "headline", "target":
+		if len(p.s.Shows) == 0 {
+			return fmt.Errorf("%s must follow a show directive", word)
+		}
+		last := &p.s.Shows[len(p.s.Shows)-1]
+		if word == "target" {
+			return last.addTarget(words)
+		}
+		if last.Headline != "" {
+			return errors.New("duplicate headline")
+		}
+		last.Headline = rest
 	default:
 		return fmt.Errorf("unknown directive %q", word)
 	}
 	return nil
 }
 
-// named splits a run's name from its command.
-func (p *parser) named(words []string) (string, Command, error) {
-	if len(words) < 2 {
-		return "", nil, fmt.Errorf("run %s has no command", words[0])
-	}
-	if slices.Contains(p.s.RunNames(), words[0]) {
-		return "", nil, fmt.Errorf("duplicate run %s", words[0])
-	}
-	return words[0], words[1:], nil
-}
-
-func (p *parser) run(words []string) error {
-	name, command, err := p.named(words)
-	if err != nil {
-		return err
-	}
-	p.s.Runs = append(p.s.Runs, Run{Name: name, Command: command, Evict: p.evict})
-	p.evict = false
-	return nil
-}
-
-func (p *parser) beside(words []string) error {
-	if len(p.s.Runs) == 0 {
+// run reads the name and the command of a run, which may be concurrent to the last one.
+func (p *parser) run(words []string, beside bool) error {
+	r := Run{Name: words[0], Command: words[1:]}
+	switch {
+	case beside && len(p.s.Runs) == 0:
 		return errors.New("beside must follow a run directive")
+	case len(r.Command) == 0:
+		return fmt.Errorf("run %s has no command", r.Name)
+	case slices.Contains(p.s.RunNames(), r.Name):
+		return fmt.Errorf("duplicate run %s", r.Name)
+	case beside:
+		last := &p.s.Runs[len(p.s.Runs)-1]
+		last.Beside = append(last.Beside, r)
+	default:
+		r.Evict, p.evict = p.evict, false
+		p.s.Runs = append(p.s.Runs, r)
 	}
-	name, command, err := p.named(words)
-	if err != nil {
-		return err
-	}
-	last := &p.s.Runs[len(p.s.Runs)-1]
-	last.Beside = append(last.Beside, Beside{Name: name, Command: command})
 	return nil
 }
 
@@ -357,22 +329,7 @@ func (p *parser) ref(word string) (Ref, error) {
 	return Ref{Figure: figure, Run: run}, nil
 }
 
-func (p *parser) headline(text string) error {
-	if len(p.s.Shows) == 0 {
-		return errors.New("headline must follow a show directive")
-	}
-	last := &p.s.Shows[len(p.s.Shows)-1]
-	if last.Headline != "" {
-		return errors.New("duplicate headline")
-	}
-	last.Headline = text
-	return nil
-}
-
-func (p *parser) target(words []string) error {
-	if len(p.s.Shows) == 0 {
-		return errors.New("target must follow a show directive")
-	}
+func (s *Show) addTarget(words []string) error {
 	if len(words) != 3 {
 		return fmt.Errorf("target %s: want SYSTEM[/SYSTEM] OP NUMBER", strings.Join(words, " "))
 	}
@@ -385,8 +342,7 @@ func (p *parser) target(words []string) error {
 	if t.Value, err = strconv.ParseFloat(words[2], 64); err != nil || !(t.Value > 0) {
 		return fmt.Errorf("target: %q is not a positive number", words[2])
 	}
-	last := &p.s.Shows[len(p.s.Shows)-1]
-	last.Targets = append(last.Targets, t)
+	s.Targets = append(s.Targets, t)
 	return nil
 }
 

@@ -42,7 +42,7 @@ func TestParse(t *testing.T) {
 		Runs: []Run{
 			{Name: "quiet", Command: Command{"e2e", "-t", "tail-{round}", "--rate", "100"}},
 			{Name: "loaded", Command: Command{"e2e", "-t", "tail-{round}", "--rate", "100"}, Evict: true,
-				Beside: []Beside{{Name: "readers", Command: Command{"consume", "-t", "cold"}}}},
+				Beside: []Run{{Name: "readers", Command: Command{"consume", "-t", "cold"}}}},
 		},
 		Shows: []Show{
 			{Of: Ref{"e2e.p99", "loaded"}, Per: &Ref{"e2e.p99", "quiet"}, Targets: []Target{{System: "kserver", Op: "<=", Value: 1.5}}},

@@ -36,29 +36,20 @@ type Point = plotter.XY
 
 // Series is a curve, or a set of points.
 type Series struct {
-	Name        string
-	Colour      int
-	Points      []Point
-	Line, Marks bool
-	Dashed      bool
-	Shape       Shape // of the marks
+	Name         string
+	Colour       int
+	Points       []Point
+	Line, Dashed bool
+	Mark         draw.GlyphStyle // of each point, or none
 }
 
-// Shape is a kind of mark.
-type Shape int
-
-// The shapes.
-const (
-	Dot Shape = iota
-	Ring
-	Triangle
-	Cross
+// The kinds of marks.
+var (
+	Dot      = draw.GlyphStyle{Shape: draw.CircleGlyph{}, Radius: 2.5}
+	Ring     = draw.GlyphStyle{Shape: draw.RingGlyph{}, Radius: 2.5}
+	Triangle = draw.GlyphStyle{Shape: draw.TriangleGlyph{}, Radius: 3.5}
+	Cross    = draw.GlyphStyle{Shape: draw.CrossGlyph{}, Radius: 5}
 )
-
-var glyphs = [...]draw.GlyphStyle{
-	Dot: {Shape: draw.CircleGlyph{}, Radius: 2.5}, Ring: {Shape: draw.RingGlyph{}, Radius: 2.5},
-	Triangle: {Shape: draw.TriangleGlyph{}, Radius: 3.5}, Cross: {Shape: draw.CrossGlyph{}, Radius: 5},
-}
 
 // Chart is a plot of series. Points that a logarithmic axis cannot show are left out.
 type Chart struct {
@@ -70,7 +61,7 @@ type Chart struct {
 }
 
 // SVG draws the chart. It returns nil if there is no point to show.
-func (c *Chart) SVG() ([]byte, error) {
+func (c *Chart) SVG() []byte {
 	p := newPlot(c.Title, c.XLabel, c.YLabel)
 	shown := 0
 	for _, s := range c.Series {
@@ -78,12 +69,8 @@ func (c *Chart) SVG() ([]byte, error) {
 		if len(points) == 0 {
 			continue
 		}
-		line, marks, err := plotter.NewLinePoints(plotter.XYs(points))
-		if err != nil {
-			return nil, fmt.Errorf("plot %s: %w", c.Title, err)
-		}
-		line.Color, line.Width = palette[s.Colour%len(palette)], 1.5
-		marks.GlyphStyle = glyphs[s.Shape]
+		line := &plotter.Line{XYs: points, LineStyle: draw.LineStyle{Color: palette[s.Colour%len(palette)], Width: 1.5}}
+		marks := &plotter.Scatter{XYs: points, GlyphStyle: s.Mark}
 		marks.Color = line.Color
 		if s.Dashed {
 			line.Color, line.Width, line.Dashes = grey, 1, []vg.Length{4, 3}
@@ -93,7 +80,7 @@ func (c *Chart) SVG() ([]byte, error) {
 			p.Add(line)
 			legend = append(legend, line)
 		}
-		if s.Marks {
+		if s.Mark.Shape != nil {
 			p.Add(marks)
 			legend = append(legend, marks)
 		}
@@ -101,7 +88,7 @@ func (c *Chart) SVG() ([]byte, error) {
 		shown++
 	}
 	if shown == 0 {
-		return nil, nil
+		return nil
 	}
 	if c.XNames != nil {
 		p.NominalX(c.XNames...)
@@ -129,38 +116,28 @@ type Ratio struct {
 }
 
 // Ratios draws a point with an interval for each row, the first on top. A row is blue if its interval lies above 1,
-// orange if it lies below, and else grey. It returns nil without rows.
-func Ratios(title, label string, rows []Ratio) ([]byte, error) {
+// orange if it lies below, and else grey. It returns nil without rows that it can show.
+func Ratios(title, label string, rows []Ratio) []byte {
+	const longest = 100 // an interval from very few rounds would squeeze all others
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r Ratio) bool { return !fits(r.Value/longest, true) || !fits(r.Value*longest, true) })
 	if len(rows) == 0 {
-		return nil, nil
+		return nil
 	}
 	p := newPlot(title, label, "")
-	const longest = 100 // an interval from very few rounds would squeeze all others
 	var names []string
 	for _, r := range slices.Backward(rows) {
 		y := float64(len(names))
 		names = append(names, r.Name)
-		interval, err := plotter.NewLine(plotter.XYs{{X: max(r.Low, r.Value/longest), Y: y}, {X: min(r.High, r.Value*longest), Y: y}})
-		if err != nil {
-			return nil, err
-		}
-		point, err := plotter.NewScatter(plotter.XYs{{X: r.Value, Y: y}})
-		if err != nil {
-			return nil, err
-		}
+		interval := &plotter.Line{XYs: plotter.XYs{{X: max(r.Low, r.Value/longest), Y: y}, {X: min(r.High, r.Value*longest), Y: y}}}
 		if interval.Color, interval.Width = grey, 2; r.Low > 1 {
 			interval.Color = palette[0]
 		} else if r.High < 1 {
 			interval.Color = palette[1]
 		}
-		point.Color, point.Shape, point.Radius = interval.Color, draw.CircleGlyph{}, 3.5
-		p.Add(interval, point)
+		point := draw.GlyphStyle{Color: interval.Color, Shape: draw.CircleGlyph{}, Radius: 3.5}
+		p.Add(interval, &plotter.Scatter{XYs: plotter.XYs{{X: r.Value, Y: y}}, GlyphStyle: point})
 	}
-	equal, err := plotter.NewLine(plotter.XYs{{X: 1, Y: -0.5}, {X: 1, Y: float64(len(rows)) - 0.5}})
-	if err != nil {
-		return nil, err
-	}
-	p.Add(equal)
+	p.Add(&plotter.Line{XYs: plotter.XYs{{X: 1, Y: -0.5}, {X: 1, Y: float64(len(rows)) - 0.5}}, LineStyle: plotter.DefaultLineStyle})
 	p.NominalY(names...)
 	logAxis(&p.X, 0)
 	return render(p, 720, vg.Length(70+18*len(rows)))
@@ -207,7 +184,7 @@ func logTicks(low, high float64) (ticks []plot.Tick) {
 	return ticks
 }
 
-func render(p *plot.Plot, width, height vg.Length) ([]byte, error) {
+func render(p *plot.Plot, width, height vg.Length) []byte {
 	const margin = 8
 	canvas := vgsvg.New(width, height)
 	whole := draw.New(canvas)
@@ -215,7 +192,7 @@ func render(p *plot.Plot, width, height vg.Length) ([]byte, error) {
 	whole.Fill(whole.Rectangle.Path())
 	p.Draw(draw.Crop(whole, margin, -margin, margin, -margin))
 	var svg bytes.Buffer
-	_, err := canvas.WriteTo(&svg)
+	_, _ = canvas.WriteTo(&svg) // a buffer takes everything
 	// The font has the widths of Arial, but few readers have it.
-	return bytes.ReplaceAll(svg.Bytes(), []byte("font-family:Liberation Sans;"), []byte("font-family:Liberation Sans,Arial,sans-serif;")), err
+	return bytes.ReplaceAll(svg.Bytes(), []byte("font-family:Liberation Sans;"), []byte("font-family:Liberation Sans,Arial,sans-serif;"))
 }

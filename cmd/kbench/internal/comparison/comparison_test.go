@@ -60,8 +60,9 @@ func parsed(t *testing.T) *scenario.Scenario {
 
 func pair() []System {
 	return []System{
-		{Name: "ours", Address: "h:1", PID: 7, Dir: "/ours", Durability: "synced"},
-		{Name: "theirs", Prime: 3 * time.Second, Address: "h:2", Dir: "/theirs", NoVerify: true, Args: []string{"--topic-config", "a=b"},
+		{Side: Side{Name: "ours", Durability: "synced"}, Address: "h:1", PID: 7, Dir: "/ours"},
+		{Side: Side{Name: "theirs"}, Prime: 3 * time.Second, Address: "h:2", Dir: "/theirs", NoVerify: true,
+			Args:     []string{"--topic-config", "a=b"},
 			Programs: map[string][]string{"consume": {"reader", "--for", "{duration}", "{warm-up}"}}},
 	}
 }
@@ -306,20 +307,14 @@ func TestFiguresOfAResult(t *testing.T) {
 	raw := json.RawMessage(`{"produce":{"latency":{"p99_ns":2500000},"records_per_second":null},"broker":{"max_rss_bytes":3145728},"consume":3,
 		"end_to_end":{"count":0,"p99_ns":null}}`)
 	for name, want := range map[string]float64{"produce.p99": 2.5, "broker.rss": 3} {
-		f, err := FigureOf(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		f := figureOf(name)
 		if got, ok := f.in(raw); !ok || got != want {
 			t.Errorf("%s: %v, %v", name, got, ok)
 		}
 	}
 	for _, name := range []string{"produce.records", "produce.p50", "consume.mb", "e2e.p99"} {
-		f, err := FigureOf(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, ok := f.in(raw); ok {
+		f := figureOf(name)
+		if got, ok := f.in(raw); ok || f.Name != name {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
@@ -346,11 +341,12 @@ func TestFiguresOfAResult(t *testing.T) {
 
 func TestSystems(t *testing.T) {
 	s, err := ParseSystem("a=127.0.0.1:9092,12,/data,x")
-	if diff := cmp.Diff(System{Name: "a", Address: "127.0.0.1:9092", PID: 12, Dir: "/data,x"}, s); err != nil || diff != "" {
+	if diff := cmp.Diff(System{Side: Side{Name: "a"}, Address: "127.0.0.1:9092", PID: 12, Dir: "/data,x"}, s); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
 	s, err = ParseSystem("a=h:1,12@h,13@user@i")
-	if diff := cmp.Diff(System{Name: "a", Address: "h:1", RemoteBrokers: []string{"12@h", "13@user@i"}}, s); err != nil || diff != "" {
+	remote := System{Side: Side{Name: "a"}, Address: "h:1", RemoteBrokers: []string{"12@h", "13@user@i"}}
+	if diff := cmp.Diff(remote, s); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
 	const servers = "a=h:9092,i:9092" // the second port must not be read as a process id
@@ -413,11 +409,35 @@ func outcome(t *testing.T) *Outcome {
 	return o
 }
 
-func TestLines(t *testing.T) {
-	lines, err := outcome(t).Lines()
+func linesOf(t *testing.T, o *Outcome) []Line {
+	t.Helper()
+	s, err := o.section()
 	if err != nil {
 		t.Fatal(err)
 	}
+	return s.Lines
+}
+
+// reportsOf returns the first outcome as the terminal shows it, and the files of all.
+func reportsOf(t *testing.T, r *Results) (terminal, table, summary, page []byte) {
+	t.Helper()
+	var out bytes.Buffer
+	dir := t.TempDir()
+	if err := errors.Join(r.Outcomes[0].WriteTable(&out), r.WriteReports(dir)); err != nil {
+		t.Fatal(err)
+	}
+	read := func(name string) []byte {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return text
+	}
+	return out.Bytes(), read(tableFile), read(summaryFile), read(pageFile)
+}
+
+func TestLines(t *testing.T) {
+	lines := linesOf(t, outcome(t))
 	var got []string
 	for i := range lines {
 		l := &lines[i]
@@ -436,7 +456,7 @@ func TestLines(t *testing.T) {
 	}
 	o := outcome(t)
 	o.Text = strings.Replace(text, "broker.cpu_gb", "broker.heat", 1)
-	if _, err := o.Lines(); err == nil || !strings.Contains(err.Error(), "broker.heat") {
+	if _, err := o.section(); err == nil || !strings.Contains(err.Error(), "broker.heat") {
 		t.Errorf("a figure that no longer exists: %v", err)
 	}
 }
@@ -467,21 +487,18 @@ func TestReportsAreAsTheyWere(t *testing.T) {
 	r := &Results{Outcomes: []*Outcome{outcome(t), start}}
 	start.Systems = append(start.Systems, Side{Name: "third"})
 	start.Text = strings.Replace(start.Text, "target", "headline from exec, ms\ntarget", 1)
-	var terminal, page, table, summary bytes.Buffer
-	if err := errors.Join(r.Outcomes[0].WriteTable(&terminal), r.WritePage(&page), r.WriteMarkdown(&table), r.WriteSummary(&summary)); err != nil {
-		t.Fatal(err)
-	}
-	golden(t, "terminal.txt", terminal.Bytes())
-	golden(t, "table.md", table.Bytes())
-	golden(t, "summary.md", summary.Bytes())
-	withoutImages := regexp.MustCompile(`src="data:image/svg[^"]*"`).ReplaceAllString(page.String(), "")
+	terminal, table, summary, page := reportsOf(t, r)
+	golden(t, "terminal.txt", terminal)
+	golden(t, "table.md", table)
+	golden(t, "summary.md", summary)
+	withoutImages := regexp.MustCompile(`src="data:image/svg[^"]*"`).ReplaceAllString(string(page), "")
 	golden(t, "report.html", []byte(withoutImages))
 	for _, outside := range []string{"http:", "https:", "src=", "<script", "<link", "@import", "url("} {
 		if strings.Contains(withoutImages, outside) {
 			t.Errorf("the page needs something else: it has %q", outside)
 		}
 	}
-	if strings.Contains(page.String(), "<apart>") {
+	if strings.Contains(string(page), "<apart>") {
 		t.Error("text of the scenario is not escaped")
 	}
 }
@@ -501,13 +518,11 @@ func TestFailedRunsDoNotCount(t *testing.T) {
 	if err != nil || !o.Faulty() {
 		t.Fatal(err)
 	}
-	r := &Results{Outcomes: []*Outcome{o}}
-	for i, write := range []func(io.Writer) error{o.WriteTable, r.WriteMarkdown, r.WriteSummary, r.WritePage} {
-		var b strings.Builder
-		err := write(&b)
-		if text := b.String(); err != nil || !strings.Contains(text, "FAULT of quiet on theirs: round 2: it died") ||
+	terminal, table, summary, page := reportsOf(t, &Results{Outcomes: []*Outcome{o}})
+	for i, b := range [][]byte{terminal, table, summary, page} {
+		if text := string(b); !strings.Contains(text, "FAULT of quiet on theirs: round 2: it died") ||
 			!strings.Contains(text, "no verdict: faults on theirs") || strings.Contains(text, "-77)") || strings.Contains(text, "cold") && i == 2 {
-			t.Errorf("report %d: %v\n%s", i, err, text)
+			t.Errorf("report %d:\n%s", i, text)
 		}
 	}
 }
@@ -666,8 +681,8 @@ func TestRetentionPreventsOnlyReadingBack(t *testing.T) {
 func TestPlotShowsAnOverloadedStepWithoutLatency(t *testing.T) {
 	charts, steps := report.NewCharts(""), []*report.Step{{Rate: 1, BytesPerSecond: 1e6, Behind: true}}
 	addCurves(charts, "ours", 0, &report.Result{Capacity: &report.Capacity{P99Bound: time.Second, Steps: steps}})
-	if svg, err := charts.Capacity.SVG(); err != nil || !bytes.Contains(svg, []byte("ours, overloaded")) {
-		t.Errorf("the plot lacks the step: %v", err)
+	if !bytes.Contains(charts.Capacity.SVG(), []byte("ours, overloaded")) {
+		t.Error("the plot lacks the step")
 	}
 }
 
@@ -681,10 +696,7 @@ func TestLimitedRunsGetNoVerdict(t *testing.T) {
 	} {
 		o := outcome(t)
 		o.Checks = []Check{{System: "theirs", Run: "quiet", Fault: warning, Warning: true}}
-		lines, err := o.Lines()
-		if err != nil {
-			t.Fatal(err)
-		}
+		lines := linesOf(t, o)
 		quiet, want := lines[0], "no verdict: "+why+" on theirs"
 		if a := quiet.Advantages[0]; a.String() != want || a.hasInterval() || !strings.HasSuffix(quiet.Verdicts[0].String(), want) {
 			t.Errorf("%s: %v, %v", warning, a, quiet.Verdicts)

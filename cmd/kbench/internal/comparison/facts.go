@@ -111,24 +111,21 @@ func (f facts) String() string {
 }
 
 // caveats returns what a reader must know before trusting the verdicts.
-func (r *Results) caveats() (all []string) {
+func (all sections) caveats() (texts []string) {
 	add := func(format string, args ...any) {
-		if text := fmt.Sprintf(format, args...); !slices.Contains(all, text) {
-			all = append(all, text)
+		if text := fmt.Sprintf(format, args...); !slices.Contains(texts, text) {
+			texts = append(texts, text)
 		}
 	}
 	stolen, stolenFrom := 0.0, ""
-	for _, o := range r.Outcomes {
-		if s, err := o.ParsedScenario(); err == nil { // the tables report the error
-			for _, gap := range s.Gaps() {
-				add("%s: %s", o.Scenario, gap)
-			}
+	for _, s := range all {
+		for _, gap := range s.File.Gaps() {
+			add("%s: %s", s.Scenario, gap)
 		}
-		systems := o.facts()
-		for _, f := range systems {
-			first := systems[0]
+		first := s.Facts[0]
+		for _, f := range s.Facts {
 			if f.stolen > stolen {
-				stolen, stolenFrom = f.stolen, o.Scenario+" on "+f.Name
+				stolen, stolenFrom = f.stolen, s.Scenario+" on "+f.Name
 			}
 			if first.synced != "" && f.synced != "" && first.synced != f.synced {
 				add("The durability differs: an acknowledged record is %s on %s, and %s on %s.", first.synced, first.Name, f.synced, f.Name)
@@ -140,12 +137,12 @@ func (r *Results) caveats() (all []string) {
 				add("Of %s and %s, only one runs on the machine of kbench.", first.Name, f.Name)
 			}
 		}
-		if !slices.ContainsFunc(systems, func(f facts) bool { return !f.local }) {
+		if !slices.ContainsFunc(s.Facts, func(f facts) bool { return !f.local }) {
 			add("The brokers share their machine with kbench.")
 		}
 	}
 	if stolen >= noticeableSteal {
 		add("The hypervisor took up to %.0f %% of the machine's CPU time, in a run of %s.", stolen, stolenFrom)
 	}
-	return all
+	return texts
 }

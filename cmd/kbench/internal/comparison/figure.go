@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kserver/cmd/kbench/internal/report"
+	"kserver/cmd/kbench/scenario"
 )
 
 // Figure is a number in the result of a run.
@@ -80,16 +81,24 @@ var figures = []Figure{
 	{"start.idle_cpu", "idle CPU", "% of a core", "idle_cpu_percent", 1, lower},
 }
 
-// otherCores is the figure that tells whether a run was disturbed.
-var otherCores = Figure{path: "other_cores", scale: 1}
-
-// FigureOf returns the figure of that name.
-func FigureOf(name string) (Figure, error) {
-	i := slices.IndexFunc(figures, func(f Figure) bool { return f.Name == name })
-	if i < 0 {
-		return Figure{}, fmt.Errorf("unknown figure %q", name)
+// figureOf returns the figure of that name, or the zero Figure.
+func figureOf(name string) Figure {
+	if i := slices.IndexFunc(figures, func(f Figure) bool { return f.Name == name }); i >= 0 {
+		return figures[i]
 	}
-	return figures[i], nil
+	return Figure{}
+}
+
+// checkFigures returns an error if a scenario shows an unknown figure.
+func checkFigures(s *scenario.Scenario) error {
+	for _, show := range s.Shows {
+		for _, ref := range []*scenario.Ref{&show.Of, show.Per} {
+			if ref != nil && figureOf(ref.Figure) == (Figure{}) {
+				return fmt.Errorf("scenario %s: unknown figure %q", s.Name, ref.Figure)
+			}
+		}
+	}
+	return nil
 }
 
 // FigureNames lists the names of all figures, in indented lines.

@@ -26,10 +26,7 @@ func TestAlwaysLate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines, err := out.Lines()
-	if err != nil {
-		t.Fatal(err)
-	}
+	lines := linesOf(t, out)
 	if p50, p99 := lines[0].Advantages[0], lines[1].Advantages[0]; p50.Void == "" || p99.Void == "" {
 		t.Errorf("p50 has %q, p99 has %q", p50, p99)
 	}

@@ -1,7 +1,6 @@
 package comparison
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -42,20 +41,11 @@ type Verdict struct {
 	Void   string // why there is no verdict, or ""
 }
 
-// Lines computes the lines that the outcome's scenario shows.
-func (o *Outcome) Lines() ([]Line, error) {
-	sc, err := o.ParsedScenario()
-	if err != nil {
-		return nil, fmt.Errorf("scenario %s: %w", o.Scenario, err)
-	}
+// lines computes the lines that the outcome's scenario shows.
+func (o *Outcome) lines(sc *scenario.Scenario) (lines []Line) {
 	manyRuns := len(sc.RunNames()) > 1
-	var lines []Line
 	for _, show := range sc.Shows {
-		l, err := o.line(show, manyRuns)
-		if err != nil {
-			return nil, fmt.Errorf("scenario %s: %w", o.Scenario, err)
-		}
-		lines = append(lines, l)
+		lines = append(lines, o.line(show, manyRuns))
 		// A broker may leave work to the kernel's threads, as Kafka does with its writeback. So its own CPU time never stands alone.
 		// Beside another run, the machine's time would include that run's kbench.
 		alone := slices.ContainsFunc(sc.Runs, func(r scenario.Run) bool { return r.Name == show.Of.Run && len(r.Beside) == 0 })
@@ -65,21 +55,15 @@ func (o *Outcome) Lines() ([]Line, error) {
 		if !isCPU || !alone || shown || show.Per != nil {
 			continue
 		}
-		if l, err = o.line(whole, manyRuns); err != nil {
-			return nil, fmt.Errorf("scenario %s: %w", o.Scenario, err)
-		}
-		if l.measured() {
+		if l := o.line(whole, manyRuns); l.measured() {
 			lines = append(lines, l)
 		}
 	}
-	return lines, nil
+	return lines
 }
 
-func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
-	f, err := FigureOf(show.Of.Figure)
-	if err != nil {
-		return Line{}, err
-	}
+func (o *Outcome) line(show scenario.Show, nameRuns bool) Line {
+	f := figureOf(show.Of.Figure)
 	label := func(f Figure, run string) string {
 		if nameRuns {
 			return f.Label + " (" + run + ")"
@@ -92,10 +76,7 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 		of[s.Name] = o.values(f, s.Name, show.Of.Run)
 	}
 	if show.Per != nil {
-		per, err := FigureOf(show.Per.Figure)
-		if err != nil {
-			return Line{}, err
-		}
+		per := figureOf(show.Per.Figure)
 		l.Label, l.Unit = l.Label+" / "+label(per, show.Per.Run), ""
 		f.better = neither
 		for _, s := range o.Systems {
@@ -117,7 +98,7 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 		v.Met = v.Void == "" && v.Value.Rounds > 0 && t.Met(v.Value.Mean)
 		l.Verdicts = append(l.Verdicts, v)
 	}
-	return l, nil
+	return l
 }
 
 // unit returns the unit of a run's figure. That of a cost names its base, as in "s/GB produced".
@@ -153,12 +134,15 @@ func (o *Outcome) advantage(show scenario.Show, of map[string]byRound, better di
 // values returns a figure of a system's run in every round that has it, and has not failed.
 func (o *Outcome) values(f Figure, system, run string) byRound {
 	v := make(byRound)
-	for i := range o.Runs {
-		if m := &o.Runs[i]; m.System == system && m.Run == run && !m.Failed {
-			if x, ok := f.in(m.Result); ok {
-				v[m.Round] = x
-			}
+	for _, m := range o.runsOf(system, run) {
+		if x, ok := f.in(m.Result); ok {
+			v[m.Round] = x
 		}
 	}
 	return v
+}
+
+// runsOf returns the rounds of a system's run that have not failed.
+func (o *Outcome) runsOf(system, run string) []Measured {
+	return slices.DeleteFunc(slices.Clone(o.Runs), func(m Measured) bool { return m.System != system || m.Run != run || m.Failed })
 }

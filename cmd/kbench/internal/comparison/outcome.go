@@ -1,7 +1,6 @@
 package comparison
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,14 +39,6 @@ type Outcome struct {
 	Checks   []Check        `json:"checks,omitempty"`
 }
 
-// Side is the part of a System that is stored with the results. It omits addresses and paths.
-type Side struct {
-	Name       string   `json:"name"`
-	Durability string   `json:"durability,omitempty"`
-	Version    string   `json:"version,omitempty"`
-	Settings   []string `json:"settings,omitempty"`
-}
-
 // Measured is one run of one round.
 type Measured struct {
 	System string          `json:"system"`
@@ -80,16 +71,12 @@ var unsound = []string{
 	"rate missed", report.LimitedByKbench, report.SharedQuota, "limited by --max-rate", notSettled, noOverlap, report.UnlikeTheFile,
 }
 
-// unsoundFor returns those that apply to a figure. kbench's lateness falsifies only latencies.
-func unsoundFor(figure string) []string {
-	if f, err := FigureOf(figure); err == nil && f.isLatency() {
-		return append(slices.Clip(unsound), report.KbenchLate)
-	}
-	return unsound
-}
-
 // void returns why a line allows no verdict on these systems, or "".
 func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
+	kinds := unsound
+	if figureOf(show.Of.Figure).isLatency() { // kbench's lateness falsifies only latencies
+		kinds = append(slices.Clip(kinds), report.KbenchLate)
+	}
 	for _, c := range o.Checks {
 		if !slices.Contains(systems, c.System) {
 			continue
@@ -97,7 +84,7 @@ func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
 		if c.faulty() {
 			return "faults on " + c.System
 		}
-		for _, kind := range unsoundFor(show.Of.Figure) {
+		for _, kind := range kinds {
 			if strings.HasPrefix(c.Fault, kind) && (c.Run == show.Of.Run || show.Per != nil && c.Run == show.Per.Run) {
 				why = kind + " on " + c.System
 			}
@@ -108,11 +95,6 @@ func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
 
 // Faulty reports whether a run has failed.
 func (o *Outcome) Faulty() bool { return slices.ContainsFunc(o.Checks, Check.faulty) }
-
-// ParsedScenario returns the scenario as it was when the outcome was measured.
-func (o *Outcome) ParsedScenario() (*scenario.Scenario, error) {
-	return scenario.Parse(o.Scenario, o.Text)
-}
 
 // ReadResults reads a file that Write wrote. A missing file gives empty results.
 func ReadResults(file string) (*Results, error) {
@@ -135,30 +117,21 @@ func ReadResults(file string) (*Results, error) {
 
 // Put adds an outcome in scenario name order. It replaces an earlier outcome of the same scenario.
 func (r *Results) Put(o *Outcome) {
-	i, found := slices.BinarySearchFunc(r.Outcomes, o.Scenario, func(x *Outcome, name string) int { return strings.Compare(x.Scenario, name) })
-	if found {
-		r.Outcomes[i] = o
-		return
-	}
-	r.Outcomes = slices.Insert(r.Outcomes, i, o)
+	r.Outcomes = append(slices.DeleteFunc(r.Outcomes, func(x *Outcome) bool { return x.Scenario == o.Scenario }), o)
+	slices.SortFunc(r.Outcomes, func(a, b *Outcome) int { return strings.Compare(a.Scenario, b.Scenario) })
 }
 
 // Write replaces the file atomically, with one outcome per line.
 func (r *Results) Write(file string) error {
-	var b bytes.Buffer
-	b.WriteString("{\"outcomes\":[\n")
-	for i, o := range r.Outcomes {
+	var lines []string
+	for _, o := range r.Outcomes {
 		line, err := json.Marshal(o)
 		if err != nil {
 			return fmt.Errorf("encode scenario %s: %w", o.Scenario, err)
 		}
-		if i > 0 {
-			b.WriteString(",\n")
-		}
-		b.Write(line)
+		lines = append(lines, string(line))
 	}
-	b.WriteString("\n]}\n")
-	return report.Replace(file, b.Bytes())
+	return report.Replace(file, []byte("{\"outcomes\":[\n"+strings.Join(lines, ",\n")+"\n]}\n"))
 }
 
 // The files of a directory of results.
@@ -172,20 +145,24 @@ const (
 
 // WriteReports writes the page, the table, the summary and its plot into dir.
 func (r *Results) WriteReports(dir string) error {
-	var page, table, summary bytes.Buffer
-	if err := errors.Join(r.WritePage(&page), r.WriteMarkdown(&table), r.WriteSummary(&summary)); err != nil {
+	all, err := r.sections()
+	if err != nil {
 		return err
 	}
-	plot, err := r.Plot()
+	plot := all.plot()
+	page, err := all.page(plot)
+	if err != nil {
+		return err
+	}
 	if file := filepath.Join(dir, plotFile); plot != nil {
 		err = os.WriteFile(file, plot, 0o644)
 	} else {
-		err = errors.Join(err, os.RemoveAll(file)) // it would show earlier results
+		err = os.RemoveAll(file) // it would show earlier results
 	}
 	return errors.Join(err,
-		os.WriteFile(filepath.Join(dir, summaryFile), summary.Bytes(), 0o644),
-		os.WriteFile(filepath.Join(dir, pageFile), page.Bytes(), 0o644),
-		os.WriteFile(filepath.Join(dir, tableFile), table.Bytes(), 0o644))
+		os.WriteFile(filepath.Join(dir, summaryFile), all.summary(), 0o644),
+		os.WriteFile(filepath.Join(dir, pageFile), page, 0o644),
+		os.WriteFile(filepath.Join(dir, tableFile), all.tables(), 0o644))
 }
 
 // dropped are the result fields that are not stored: details of kbench's environment, and what the

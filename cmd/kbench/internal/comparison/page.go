@@ -3,9 +3,6 @@ package comparison
 import (
 	"cmp"
 	_ "embed"
-	"fmt"
-	"html/template"
-	"io"
 	"slices"
 	"strings"
 
@@ -16,43 +13,27 @@ import (
 //go:embed page.html.tmpl
 var pageText string
 
-// WritePage writes all results as one self-contained HTML page.
-func (r *Results) WritePage(out io.Writer) error {
-	sections, err := r.sections()
-	if err != nil {
-		return err
-	}
-	data := map[string]any{"Sections": sections, "Summary": summaryRows(sections), "Caveats": r.caveats(), "HowToRead": howToRead}
-	for _, o := range r.Outcomes {
+// page returns all results as one self-contained HTML page. svg is the plot of the headlines, or nil.
+func (all sections) page(svg []byte) ([]byte, error) {
+	data := map[string]any{"Sections": all, "Summary": all.summaryRows(), "Caveats": all.caveats(), "HowToRead": howToRead}
+	for _, o := range all {
 		data["Machine"], data["Disk"] = o.Machine, o.Disk
 		if o.Limits != nil {
 			data["Limits"] = report.LimitRows(o.Limits) // the last that were measured
 		}
 	}
-	svg, err := r.Plot()
-	if err != nil {
-		return err
-	}
 	if svg != nil {
 		data["Plot"] = report.NewPlot(plotTitle, svg)
 	}
-	colour := func(i int) template.CSS { return template.CSS(chart.Colour(i)) } // of a fixed list
-	if err := report.NewPage(pageText, template.FuncMap{"colour": colour}).Execute(out, data); err != nil {
-		return fmt.Errorf("write the report: %w", err)
-	}
-	return nil
+	return report.Page(pageText, data)
 }
 
 const plotTitle = "How many times better the first system is"
 
-// Plot draws the factors of all headlines as SVG. It returns nil if none has an interval.
-func (r *Results) Plot() ([]byte, error) {
-	sections, err := r.sections()
-	if err != nil {
-		return nil, err
-	}
+// plot draws the factors of all headlines as SVG. It returns nil if none has an interval.
+func (all sections) plot() []byte {
 	var rows []chart.Ratio
-	for _, s := range sections {
+	for _, s := range all {
 		var above string
 		for _, l := range s.headlines() {
 			name := l.Headline
@@ -73,7 +54,7 @@ func (r *Results) Plot() ([]byte, error) {
 }
 
 // Plots draws every run of the scenario, from each system's typical round.
-func (s section) Plots() (plots []report.Plot, _ error) {
+func (s section) Plots() (plots []report.Plot) {
 	names := s.File.RunNames()
 	for _, run := range names {
 		suffix := ""
@@ -86,13 +67,9 @@ func (s section) Plots() (plots []report.Plot, _ error) {
 				addCurves(charts, side.Name, i, r)
 			}
 		}
-		drawn, err := report.Draw(&charts.Capacity, &charts.Latency, &charts.Rate, &charts.Worst)
-		if err != nil {
-			return nil, err
-		}
-		plots = append(plots, drawn...)
+		plots = append(plots, report.Draw(&charts.Capacity, &charts.Latency, &charts.Rate, &charts.Worst)...)
 	}
-	return plots, nil
+	return plots
 }
 
 func addCurves(charts *report.Charts, name string, colour int, r *report.Result) {
@@ -112,7 +89,7 @@ func addCurves(charts *report.Charts, name string, colour int, r *report.Result)
 
 // typical returns a system's run in the round that has the median of the scenario's main figure, or nil.
 func (s section) typical(system, run string) *report.Result {
-	runs := slices.DeleteFunc(slices.Clone(s.Runs), func(m Measured) bool { return m.System != system || m.Run != run || m.Failed })
+	runs := s.runsOf(system, run)
 	if len(runs) == 0 {
 		return nil
 	}

@@ -95,19 +95,17 @@ func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 			}
 		}
 	}
-	for i := range o.Systems {
+	var sides []Side
+	for _, s := range o.Systems {
+		sides = append(sides, s.Side)
 		if o.MaxWarmUp > 0 {
-			c.checkRounds(&o.Systems[i])
+			c.checkRounds(&s)
 		}
 	}
-	out := &Outcome{
+	return &Outcome{
 		Scenario: o.Scenario.Name, Text: o.Scenario.Text, Rounds: o.Rounds, Duration: o.counted(), WarmUp: o.WarmUp,
-		Runs: c.runs, Checks: c.checks,
-	}
-	for _, s := range o.Systems {
-		out.Systems = append(out.Systems, Side{Name: s.Name, Durability: s.Durability, Version: s.Version, Settings: s.Settings})
-	}
-	return out, nil
+		Systems: sides, Runs: c.runs, Checks: c.checks,
+	}, nil
 }
 
 // turns returns the order of the systems in a round. Every second measured round is reversed,
@@ -133,28 +131,17 @@ func (o *Options) Check() error {
 	if len(o.Systems) == 0 {
 		return fmt.Errorf("%w: no system was given", ErrSystem)
 	}
-	if err := checkNames(o.Systems); err != nil {
-		return err
-	}
-	for _, show := range o.Scenario.Shows {
-		for _, ref := range []*scenario.Ref{&show.Of, show.Per} {
-			if ref == nil {
-				continue
-			}
-			if _, err := FigureOf(ref.Figure); err != nil {
-				return fmt.Errorf("scenario %s: %w", o.Scenario.Name, err)
-			}
+	evicts := slices.ContainsFunc(o.Scenario.Runs, func(r scenario.Run) bool { return r.Evict })
+	for i, s := range o.Systems {
+		if slices.ContainsFunc(o.Systems[:i], func(other System) bool { return other.Name == s.Name }) {
+			return fmt.Errorf("%w: duplicate name %s", ErrSystem, s.Name)
+		}
+		if evicts && s.Dir == "" {
+			return fmt.Errorf("%w %s: scenario %s evicts files from the page cache, but the system's data directory is unknown",
+				ErrSystem, s.Name, o.Scenario.Name)
 		}
 	}
-	for _, r := range o.Scenario.Runs {
-		for i := range o.Systems {
-			if s := &o.Systems[i]; r.Evict && s.Dir == "" {
-				return fmt.Errorf("%w %s: scenario %s evicts files from the page cache, but the system's data directory is unknown",
-					ErrSystem, s.Name, o.Scenario.Name)
-			}
-		}
-	}
-	return nil
+	return checkFigures(o.Scenario)
 }
 
 func (c *comparison) setUp(ctx context.Context, s *System) error {
@@ -211,7 +198,7 @@ func (c *comparison) undisturbed(ctx context.Context, s *System, r *scenario.Run
 		if t.round == 0 || slices.ContainsFunc(ended, finished.failed) { // another attempt must not hide a failure
 			return c.keepAll(t.round, s, ended)
 		}
-		others, known := otherCores.in(ended[0].result)
+		others, known := figureOf("others.cores").in(ended[0].result)
 		crowded := known && c.MaxOthers > 0 && others > c.MaxOthers && len(r.Beside) == 0
 		switch {
 		case crowded && again < maxAgain:
@@ -247,11 +234,9 @@ func (c *comparison) measure(ctx context.Context, s *System, r *scenario.Run, t 
 	if err != nil {
 		return nil, err
 	}
-	if c.AwaitRemoval != nil && s.Dir != "" && slices.Contains(r.Command, "--temporary-topic") {
-		var topic string
-		if raw, ok := lookUp(ended[0].result, "endpoint.topic"); ok && json.Unmarshal(raw, &topic) == nil {
-			c.AwaitRemoval(s.Dir, topic)
-		}
+	topic := decoded(ended[0].result).Endpoint.Topic
+	if c.AwaitRemoval != nil && s.Dir != "" && topic != "" && slices.Contains(r.Command, "--temporary-topic") {
+		c.AwaitRemoval(s.Dir, topic)
 	}
 	return ended, nil
 }
@@ -426,7 +411,5 @@ func topicCount(command scenario.Command) (n int) {
 }
 
 func (c *comparison) say(format string, args ...any) {
-	if c.Progress != nil {
-		fmt.Fprintf(c.Progress, format+"\n", args...)
-	}
+	fmt.Fprintf(c.Progress, format+"\n", args...)
 }

@@ -6,21 +6,24 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// System is one side of a comparison.
-type System struct {
+// Side is the part of a System that is stored with the results. It omits addresses and paths.
+type Side struct {
 	Name string `json:"name"`
 	// Durability describes where a record is when it is acknowledged.
 	Durability string `json:"durability,omitempty"`
 	Version    string `json:"version,omitempty"`
 	// Settings lists the non-default settings, for display in the report.
 	Settings []string `json:"settings,omitempty"`
+}
 
+// System is one side of a comparison.
+type System struct {
+	Side
 	Address string `json:"address,omitempty"` // host:port of a Kafka endpoint
 	PID     int    `json:"pid,omitempty"`     // of the broker, 0 for unknown: then its CPU and memory are not reported
 	Dir     string `json:"dir,omitempty"`     // the broker's data directory; if empty, scenarios that evict are rejected
@@ -47,7 +50,7 @@ var ErrSystem = errors.New("invalid system")
 func ParseSystem(text string) (System, error) {
 	name, rest, _ := strings.Cut(text, "=")
 	parts := strings.SplitN(rest, ",", 3)
-	s := System{Name: name, Address: parts[0]}
+	s := System{Side: Side{Name: name}, Address: parts[0]}
 	if len(parts) > 1 && strings.Contains(parts[1], "@") {
 		s.RemoteBrokers = strings.Split(rest, ",")[1:]
 		return s, s.validate()
@@ -102,16 +105,6 @@ func (s *System) validate() error {
 	}
 	if s.PID < 0 {
 		return fmt.Errorf("%w %s: negative process id %d", ErrSystem, s.Name, s.PID)
-	}
-	return nil
-}
-
-// checkNames rejects duplicate system names.
-func checkNames(systems []System) error {
-	for i, s := range systems {
-		if slices.ContainsFunc(systems[:i], func(o System) bool { return o.Name == s.Name }) {
-			return fmt.Errorf("%w: duplicate name %s", ErrSystem, s.Name)
-		}
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/scenario"
 )
 
@@ -61,16 +63,22 @@ type section struct {
 	Facts []facts
 }
 
-func (o *Outcome) section() (s section, err error) {
-	s.Outcome, s.Facts = o, o.facts()
-	if s.File, err = o.ParsedScenario(); err != nil {
-		return s, fmt.Errorf("scenario %s: %w", o.Scenario, err)
+// section reads the scenario as it was when the outcome was measured, and computes its lines.
+func (o *Outcome) section() (section, error) {
+	file, err := scenario.Parse(o.Scenario, o.Text)
+	if err != nil {
+		return section{}, fmt.Errorf("scenario %s: %w", o.Scenario, err)
 	}
-	s.Lines, err = o.Lines()
-	return s, err
+	if err := checkFigures(file); err != nil {
+		return section{}, err
+	}
+	return section{o, file, o.lines(file), o.facts()}, nil
 }
 
-func (r *Results) sections() (all []section, _ error) {
+// sections are the outcomes of a directory of results.
+type sections []section
+
+func (r *Results) sections() (all sections, _ error) {
 	for _, o := range r.Outcomes {
 		s, err := o.section()
 		if err != nil {
@@ -137,33 +145,29 @@ func (o *Outcome) WriteTable(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // buffers until Flush, which returns any write error
-	fmt.Fprintf(w, "%s: %s, %d rounds\n", o.Scenario, s.File.Title, o.Rounds)
-	for _, row := range s.Rows() {
-		fmt.Fprintln(w, strings.Join(row, "\t"))
-	}
+	rows := append([][]string{{fmt.Sprintf("%s: %s, %d rounds", o.Scenario, s.File.Title, o.Rounds)}}, s.Rows()...)
 	for _, line := range slices.Concat(s.File.About, o.Workloads(), texts(s.Facts), texts(o.Checks), []string{""}) {
-		fmt.Fprintln(w, line)
+		rows = append(rows, []string{line})
 	}
-	return w.Flush()
+	return report.WriteRows(out, rows)
 }
 
 // WriteVerdicts writes the verdict on each scenario's main figure, and the caveats.
 func (r *Results) WriteVerdicts(out io.Writer) error {
-	sections, err := r.sections()
+	all, err := r.sections()
 	if err != nil {
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "Verdicts, with the 95 % confidence interval of each factor:")
-	for _, s := range sections {
+	for _, s := range all {
 		l := s.headlines()[0]
 		for i, a := range l.Advantages {
 			fmt.Fprintf(w, "  %s\t%v\t%s: %s %s, %s %s%s\n", s.Scenario, a, l.name(), a.Of, l.Values[0].mean(), a.Over, l.Values[i+1].mean(),
 				s.warningKinds())
 		}
 	}
-	for _, caveat := range r.caveats() {
+	for _, caveat := range all.caveats() {
 		fmt.Fprintln(w, caveat)
 	}
 	return w.Flush()
@@ -184,7 +188,7 @@ func (o *Outcome) warningKinds() (text string) {
 // markdown keeps the text of users and brokers from becoming markup.
 var markdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "<", `\<`, "[", `\[`, "*", `\*`, "`", "\\`", "\n", " ").Replace
 
-func writeMarkdownTable(b *strings.Builder, rows [][]string) {
+func writeMarkdownTable(b *bytes.Buffer, rows [][]string) {
 	for i, row := range rows {
 		for _, cell := range row {
 			b.WriteString(strings.TrimRight("| "+markdown(cell), " ") + " ")
@@ -195,7 +199,7 @@ func writeMarkdownTable(b *strings.Builder, rows [][]string) {
 	}
 }
 
-func writeMarkdownList(b *strings.Builder, items []string) {
+func writeMarkdownList(b *bytes.Buffer, items []string) {
 	if len(items) > 0 {
 		b.WriteByte('\n')
 	}
@@ -204,27 +208,22 @@ func writeMarkdownList(b *strings.Builder, items []string) {
 	}
 }
 
-// WriteMarkdown writes all results, as one table for each scenario.
-func (r *Results) WriteMarkdown(out io.Writer) error {
-	sections, err := r.sections()
-	if err != nil {
-		return err
-	}
-	var b strings.Builder
+// tables returns all results in Markdown, as one table for each scenario.
+func (all sections) tables() []byte {
+	var b bytes.Buffer
 	b.WriteString(howToRead + "\n")
-	for _, s := range sections {
+	for _, s := range all {
 		fmt.Fprintf(&b, "\n## %s\n\n%s; %d rounds of %v.\n\n", markdown(s.Scenario), markdown(s.File.Title), s.Rounds, s.Duration)
 		writeMarkdownTable(&b, s.Rows())
 		writeMarkdownList(&b, slices.Concat(s.Workloads(), texts(s.Facts), texts(s.Problems())))
 	}
-	_, err = io.WriteString(out, b.String())
-	return err
+	return b.Bytes()
 }
 
 // summaryRows returns a heading and a row for each headline, with a column for each system of any scenario.
-func summaryRows(sections []section) [][]string {
+func (all sections) summaryRows() [][]string {
 	heading := []string{""}
-	for _, s := range sections {
+	for _, s := range all {
 		for _, side := range s.Systems {
 			if !slices.Contains(heading, side.Name) {
 				heading = append(heading, side.Name)
@@ -232,7 +231,7 @@ func summaryRows(sections []section) [][]string {
 		}
 	}
 	rows := [][]string{append(heading, "verdict")}
-	for _, s := range sections {
+	for _, s := range all {
 		for _, l := range s.headlines() {
 			row := make([]string, len(heading), len(heading)+1)
 			row[0] = l.Headline
@@ -249,15 +248,11 @@ func summaryRows(sections []section) [][]string {
 	return rows
 }
 
-// WriteSummary writes the headlines as one table, followed by all faults and warnings, the caveats, and each
+// summary returns the headlines as one table in Markdown, followed by all faults and warnings, the caveats, and each
 // system's durability.
-func (r *Results) WriteSummary(out io.Writer) error {
-	sections, err := r.sections()
-	if err != nil {
-		return err
-	}
+func (all sections) summary() []byte {
 	var problems, durability []string
-	for _, s := range sections {
+	for _, s := range all {
 		for _, c := range s.Problems() {
 			problems = append(problems, s.Scenario+": "+c.String())
 		}
@@ -267,13 +262,12 @@ func (r *Results) WriteSummary(out io.Writer) error {
 			}
 		}
 	}
-	var b strings.Builder
-	writeMarkdownTable(&b, summaryRows(sections))
-	writeMarkdownList(&b, append(problems, r.caveats()...))
+	var b bytes.Buffer
+	writeMarkdownTable(&b, all.summaryRows())
+	writeMarkdownList(&b, append(problems, all.caveats()...))
 	if len(durability) > 0 {
 		b.WriteString("\nAn acknowledged record is:\n")
 		writeMarkdownList(&b, durability)
 	}
-	_, err = io.WriteString(out, b.String())
-	return err
+	return b.Bytes()
 }

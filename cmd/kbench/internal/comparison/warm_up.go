@@ -29,7 +29,7 @@ const (
 )
 
 // steadyFigures are those that vary little from one run of a warm system to the next. A p99 does not.
-var steadyFigures = []string{"produce.mb", "consume.mb", "produce.p50", "e2e.p50", "transactions.p50", "rebalance", "broker.cpu_gb"}
+var steadyFigures = []string{"produce.mb", "produce.p50", "transactions.p50", "rebalance", "consume.mb", "e2e.p50", "broker.cpu_gb"}
 
 // repeatable reports whether a pass can run r: its command takes only the given time, and can use a topic twice.
 func repeatable(r *scenario.Run) bool {
@@ -106,7 +106,8 @@ func stillWarming(passes []finished) string {
 	if share := last.Broker.CompilerShare(); share >= compilingShare {
 		return fmt.Sprintf("its compiler still used %.0f %% of its CPU time", 100*share)
 	}
-	for _, f := range figuresNamed(steadyFigures) {
+	for _, name := range steadyFigures {
+		f := figureOf(name)
 		earlier, later := halves(f, passes)
 		switch {
 		case len(later) == 0:
@@ -128,7 +129,8 @@ func (c *comparison) checkRounds(s *System) {
 				rounds = append(rounds, finished{result: m.Result})
 			}
 		}
-		for _, f := range figuresNamed(steadyFigures) {
+		for _, name := range steadyFigures {
+			f := figureOf(name)
 			earlier, later := halves(f, rounds)
 			if min(len(earlier), len(later)) >= minPasses/2 && f.gain(f.best(earlier), f.worst(later)) > shiftedBy {
 				c.warn(s, run, fmt.Sprintf("%s: in the measured rounds, %s", notSettled, f.change(f.best(earlier), f.worst(later))))
@@ -149,10 +151,6 @@ func halves(f Figure, results []finished) (earlier, later []float64) {
 		}
 	}
 	return earlier, later
-}
-
-func figuresNamed(names []string) []Figure {
-	return slices.DeleteFunc(slices.Clone(figures), func(f Figure) bool { return !slices.Contains(names, f.Name) })
 }
 
 // gain returns how many times better the value to is than the value from.

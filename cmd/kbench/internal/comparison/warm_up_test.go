@@ -41,10 +41,7 @@ func modelled(t *testing.T, file string, theirs func(program []string, loaded fl
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines, err := out.Lines()
-	if err != nil {
-		t.Fatal(err)
-	}
+	lines := linesOf(t, out)
 	return lines[0].Advantages[0], loaded
 }
 
@@ -203,10 +200,7 @@ func TestNoPasses(t *testing.T) {
 func TestCPUWithoutCompiler(t *testing.T) {
 	const result = `{"broker":{"cpu_seconds":8,"compiler_seconds":2,"cpu_seconds_per_gb":4,"cpu_seconds_per_million_records":8}}`
 	for name, want := range map[string]float64{"broker.cpu_gb": 4, "broker.net_cpu_gb": 3, "broker.net_cpu_record": 6} {
-		f, err := FigureOf(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		f := figureOf(name)
 		if got, _ := f.in(json.RawMessage(result)); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)
 		}

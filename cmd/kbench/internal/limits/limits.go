@@ -69,10 +69,10 @@ func Measure(ctx context.Context, dir string, each time.Duration) (*Limits, erro
 	}
 	for _, p := range parts {
 		if err := ctx.Err(); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("limits of this machine: %w", err)
 		}
 		if err := p.measure(ctx, dir, each); err != nil {
-			return nil, fmt.Errorf("measure %s: %w", p.name, err)
+			return nil, fmt.Errorf("limits of this machine: measure %s: %w", p.name, err)
 		}
 	}
 	return l, nil

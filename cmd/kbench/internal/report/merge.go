@@ -40,7 +40,10 @@ func ReadMerged(files []string) (*Result, error) {
 				sum = r
 				return nil
 			}
-			return sum.add(r)
+			if err := sum.mergeable(r); err != nil {
+				return err
+			}
+			return sum.sum(r)
 		})
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
@@ -94,13 +97,6 @@ func (r *Result) mergeable(other *Result) error {
 		return errors.New("it covers another time than the first result; the runs must share --start-at, --warm-up and --duration")
 	}
 	return nil
-}
-
-func (r *Result) add(other *Result) error {
-	if err := r.mergeable(other); err != nil {
-		return err
-	}
-	return r.sum(other)
 }
 
 // Merge returns the sum of the results of processes that were started together. Unlike ReadMerged, it accepts failed runs, and

@@ -3,7 +3,7 @@ package report
 import (
 	"bytes"
 	"cmp"
-	"embed"
+	_ "embed"
 	"encoding/base64"
 	"fmt"
 	"html/template"
@@ -16,15 +16,21 @@ import (
 	"kserver/cmd/kbench/internal/latency"
 )
 
-//go:embed *.html.tmpl
-var templates embed.FS
+//go:embed layout.html.tmpl
+var layoutText string
 
-// NewPage returns the template of a self-contained page. text defines "title" and "body".
-func NewPage(text string, funcs template.FuncMap) *template.Template {
-	t := template.New("layout.html.tmpl").Funcs(template.FuncMap{
+//go:embed result.html.tmpl
+var resultText string
+
+// Page returns a self-contained page. text defines the templates "title" and "body".
+func Page(text string, data any) ([]byte, error) {
+	layout := template.Must(template.New("layout").Funcs(template.FuncMap{
 		"time": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }, "rate": Rate, "count": Count, "latency": Latency,
-	}).Funcs(funcs)
-	return template.Must(template.Must(t.ParseFS(templates, "layout.html.tmpl")).Parse(text))
+		"colour": func(i int) template.CSS { return template.CSS(chart.Colour(i)) }, // of a fixed list
+	}).Parse(layoutText))
+	var page bytes.Buffer
+	err := template.Must(layout.Parse(text)).Execute(&page, data)
+	return page.Bytes(), err
 }
 
 // Plot is a drawn chart, for the template "plot".
@@ -39,17 +45,13 @@ func NewPlot(title string, svg []byte) Plot {
 }
 
 // Draw draws the charts that have points.
-func Draw(charts ...*chart.Chart) (plots []Plot, _ error) {
+func Draw(charts ...*chart.Chart) (plots []Plot) {
 	for _, c := range charts {
-		svg, err := c.SVG()
-		if err != nil {
-			return nil, err
-		}
-		if svg != nil {
+		if svg := c.SVG(); svg != nil {
 			plots = append(plots, NewPlot(c.Title, svg))
 		}
 	}
-	return plots, nil
+	return plots
 }
 
 // Charts are the plots of runs. Each call of an Add method adds a curve.
@@ -73,7 +75,7 @@ func millis(d time.Duration) float64 { return d.Seconds() * 1e3 }
 
 // AddLatency adds the percentiles that have enough samples.
 func (c *Charts) AddLatency(name string, colour int, s *latency.Summary) {
-	curve := chart.Series{Name: name, Colour: colour, Line: true, Marks: true}
+	curve := chart.Series{Name: name, Colour: colour, Line: true, Mark: chart.Dot}
 	for i, p := range s.Percentiles() {
 		if !p.Vague {
 			curve.Points = append(curve.Points, chart.Point{X: float64(i), Y: millis(p.Value)})
@@ -117,11 +119,10 @@ func (c *Charts) AddSteps(prefix string, colour int, search *Capacity) {
 	for _, s := range steps {
 		highest = max(highest, s.P99)
 	}
-	kind := func(name string, shape chart.Shape) chart.Series {
-		return chart.Series{Name: prefix + name, Colour: colour, Marks: true, Shape: shape}
-	}
-	sustained, short := kind("sustained", chart.Dot), kind("held for a short step", chart.Ring)
-	late, overloaded := kind("p99 above the bound", chart.Triangle), kind("overloaded", chart.Cross)
+	sustained := chart.Series{Name: prefix + "sustained", Colour: colour, Mark: chart.Dot}
+	short := chart.Series{Name: prefix + "held for a short step", Colour: colour, Mark: chart.Ring}
+	late := chart.Series{Name: prefix + "p99 above the bound", Colour: colour, Mark: chart.Triangle}
+	overloaded := chart.Series{Name: prefix + "overloaded", Colour: colour, Mark: chart.Cross}
 	bound := &c.Capacity.Series[0]
 	for _, s := range steps {
 		series := &sustained
@@ -155,28 +156,16 @@ func (r *Result) WritePage(file string) error {
 	}
 	if c := r.Capacity; c != nil {
 		charts.AddSteps("", 0, c)
-		charts.Capacity.Series = append(charts.Capacity.Series,
-			chart.Series{Name: "the result", Colour: 1, Marks: true, Points: []chart.Point{{X: c.BytesPerSecond / 1e6, Y: millis(c.P99)}}})
+		at := []chart.Point{{X: c.BytesPerSecond / 1e6, Y: millis(c.P99)}}
+		charts.Capacity.Series = append(charts.Capacity.Series, chart.Series{Name: "the result", Colour: 1, Mark: chart.Dot, Points: at})
 	}
-	lead, err := Draw(&charts.Capacity)
-	if err != nil {
-		return err
-	}
-	plots, err := Draw(&charts.Latency, &charts.Rate, &charts.Worst)
-	if err != nil {
-		return err
-	}
-	text, err := templates.ReadFile("result.html.tmpl")
-	if err != nil {
-		return err
-	}
-	var page bytes.Buffer
-	err = NewPage(string(text), nil).Execute(&page, map[string]any{
+	lead, plots := Draw(&charts.Capacity), Draw(&charts.Latency, &charts.Rate, &charts.Worst)
+	page, err := Page(resultText, map[string]any{
 		"Result": r, "Lead": lead, "Plots": plots, "Command": strings.Join(r.Args, " "),
 		"Facts": append(r.setting(), r.rates()...), "Latencies": r.latencyRows(), "Costs": r.costs(), "Vague": r.vagueNote(),
 	})
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(file, page.Bytes(), 0o644)
+	return os.WriteFile(file, page, 0o644)
 }

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"runtime"
@@ -350,9 +349,6 @@ func Replace(name string, content []byte) error {
 	}
 	return os.Rename(name+".tmp", name)
 }
-
-// WriteLine writes the result as one line of JSON.
-func (r *Result) WriteLine(out io.Writer) error { return json.NewEncoder(out).Encode(r) }
 
 // AgainstLimits computes OfLimits. Which limit applies depends on the broker's durability and on
 // the payload, so the reader has to choose the relevant one.

@@ -56,8 +56,8 @@ func (t *rows) add(format string, args ...any) {
 	*t = append(*t, strings.Split(fmt.Sprintf(format, args...), "\t"))
 }
 
-// write writes the lines with aligned columns.
-func (t rows) write(out io.Writer) error {
+// WriteRows writes lines of cells with aligned columns.
+func WriteRows(out io.Writer, t [][]string) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // buffers until Flush, which returns any write error
 	for _, row := range t {
 		fmt.Fprintln(w, strings.Join(row, "\t"))
@@ -84,11 +84,8 @@ func (r *Result) WriteTable(out io.Writer) error {
 	} else if r.Error != "" {
 		t.add("FAILED\t%s", r.Error)
 	}
-	return t.write(out)
+	return WriteRows(out, t)
 }
-
-// WriteLimits writes the machine's limits as a text table.
-func WriteLimits(out io.Writer, l *limits.Limits) error { return rows(LimitRows(l)).write(out) }
 
 // LimitRows returns the machine's limits as the lines of a table.
 func LimitRows(l *limits.Limits) [][]string {
