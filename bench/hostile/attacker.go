@@ -69,10 +69,7 @@ func obey(ctx context.Context, addr string, seed uint64, in io.Reader, out io.Wr
 		} else {
 			holds.release()
 		}
-		var err error
-		if c.CPU, err = process.Self(); err != nil {
-			return err
-		}
+		c.CPU = process.Self()
 		if err := enc.Encode(c); err != nil {
 			return err
 		}

@@ -135,7 +135,7 @@ func newMeter(pid int) *meter {
 func (m *meter) read(p *phase, attacker time.Duration) {
 	was := *m
 	m.began, m.broker, m.attacker, m.machine = time.Now(), observe.CPU(m.pid), attacker, observe.MachineCPU()
-	m.self, _ = process.Self() // this process always exists
+	m.self = process.Self()
 	p.took, p.cpu = m.began.Sub(was.began), m.broker-was.broker
 	p.others = max(0, m.machine-was.machine-p.cpu-(m.attacker-was.attacker)-(m.self-was.self))
 }

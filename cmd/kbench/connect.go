@@ -79,10 +79,8 @@ func (c *connection) describe(ctx context.Context, e *report.Endpoint) error {
 			e.Fetch = [2]int16{k.MinVersion, k.MaxVersion}
 		}
 	}
+	e.Features = make(map[string]int16)
 	for _, f := range resp.FinalizedFeatures {
-		if e.Features == nil {
-			e.Features = make(map[string]int16)
-		}
 		e.Features[f.Name] = f.MaxVersionLevel
 	}
 	md, err := c.admin.BrokerMetadata(ctx)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"time"
 
@@ -90,8 +91,8 @@ func (c *costs) readMachine(r *reading) {
 }
 
 func (c *costs) sample(r *reading) {
-	var clientErr, allErr, brokerErr error
-	r.client, clientErr = process.Self()
+	var allErr, brokerErr error
+	r.client = process.Self()
 	r.all, allErr = process.Machine()
 	if c.pid > 0 {
 		r.broker, brokerErr = process.Read(c.pid)
@@ -101,7 +102,7 @@ func (c *costs) sample(r *reading) {
 	if brokerErr != nil {
 		brokerErr = fmt.Errorf("--broker-pid: %w", brokerErr)
 	}
-	c.err = cmp.Or(c.err, clientErr, allErr, brokerErr)
+	c.err = cmp.Or(c.err, allErr, brokerErr)
 }
 
 // stop ends the sampling and stores the usage in the result. The usage of the broker and of other
@@ -116,7 +117,7 @@ func (c *costs) stop(r *report.Result) error {
 	cpu := (c.to.client - c.from.client).Seconds()
 	r.Client = report.Cost{CPUSeconds: cpu, Cores: cpu / elapsed}
 	stolen := c.to.all.Stolen - c.from.all.Stolen
-	r.StolenPercent = process.StolenPercent(stolen, time.Duration(c.to.at-c.from.at))
+	r.StolenPercent = 100 * stolen.Seconds() / elapsed / float64(runtime.NumCPU())
 	used := c.to.all.Used - c.from.all.Used + stolen
 	r.BusyPercent = min(100, 100*used.Seconds()/elapsed/float64(max(c.to.all.CPUs, 1)))
 	if quota := c.to.quotas.Since(c.from.quotas); quota.Cores > 0 {
@@ -152,13 +153,13 @@ func addFinalSync(whole *report.Cost, w load.Window, sync func(), readAll func()
 		return nil
 	}
 	othersFrom := readAll()
-	ownFrom, errFrom := process.Self()
+	ownFrom := process.Self()
 	sync() // the caller's thread does a part of the work
-	ownTo, errTo := process.Self()
+	ownTo := process.Self()
 	others, known := readAll().Since(othersFrom)
 	if !known {
 		return errors.New("--final-sync: the CPU time of other processes is unknown")
 	}
 	whole.CPUSeconds += (others + ownTo - ownFrom).Seconds() * float64(w.End-w.From) / float64(w.End-w.Start)
-	return errors.Join(errFrom, errTo)
+	return nil
 }

@@ -13,8 +13,8 @@ func TestFinalSyncCounts(t *testing.T) {
 	const work = 200 * time.Millisecond // of CPU time; the kernel counts the machine's in ticks of 10 ms
 	whole := &report.Cost{CPUSeconds: 1}
 	err := addFinalSync(whole, load.WindowAt(0, time.Second, 3*time.Second), func() {
-		began, _ := process.Self()
-		for now := began; now-began < work; now, _ = process.Self() {
+		began := process.Self()
+		for now := began; now-began < work; now = process.Self() {
 		}
 	}, func() process.All { return nil })
 	if want := 1 + work.Seconds()*3/4; err != nil || whole.CPUSeconds < want {

@@ -20,7 +20,7 @@ type crew struct {
 	o       *commonOptions
 	cluster *connection // to delete the topics and groups of a lost worker
 	workers hosts
-	brokers remoteBrokers
+	brokers hosts
 	blank   outcome
 }
 
@@ -90,7 +90,7 @@ func (c *crew) ready() outcome { return c.blank }
 
 // close ends the workers, and deletes the temporary topics and the groups that they have left.
 func (c *crew) close() {
-	slices.Concat(c.workers, c.brokers.hosts).close()
+	slices.Concat(c.workers, c.brokers).close()
 	if c.o.Temporary {
 		c.cluster.deleteFamily(c.o.Topic)
 	}
@@ -112,7 +112,7 @@ func (c *crew) run(load Workload) outcome {
 	}
 	c.workers.send(ready[0])
 	w, spent := ready[0].Window.fromNow(), new(report.Result)
-	costs, remoteCosts := startCosts(c.o.brokerPID, false, w), c.brokers.start(w)
+	costs, remoteCosts := startCosts(c.o.brokerPID, false, w), c.brokers.measure(w)
 	out := c.collect()
 	if err := cmp.Or(costs.stop(spent), remoteCosts(c.ctx, spent)); err != nil && out.Result != nil {
 		return outcome{err: err}

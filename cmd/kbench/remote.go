@@ -141,31 +141,28 @@ func (all hosts) close() {
 	closing.Wait()
 }
 
-// remoteBrokers are the workers of --remote-broker.
-type remoteBrokers struct{ hosts }
-
-// watchBrokers starts those workers. The caller closes them, unless there is an error.
-func (o *remoteOptions) watchBrokers(ctx context.Context) (b remoteBrokers, err error) {
+// watchBrokers starts the workers of --remote-broker. The caller closes them, unless there is an error.
+func (o *remoteOptions) watchBrokers(ctx context.Context) (b hosts, err error) {
 	for _, broker := range o.brokers {
 		name, pid := splitBroker(broker)
-		err = errors.Join(err, o.start(&b.hosts, name, job{BrokerPID: pid}))
+		err = errors.Join(err, o.start(&b, name, job{BrokerPID: pid}))
 	}
 	if err == nil {
 		_, err = b.receive(ctx, func(message) bool { return true })
 	}
 	if err != nil {
 		b.close()
-		return remoteBrokers{}, fmt.Errorf("--remote-broker: %w", err)
+		return nil, fmt.Errorf("--remote-broker: %w", err)
 	}
 	return b, nil
 }
 
-// start begins to measure. stop stores the sum of the brokers' costs in a result.
-func (b remoteBrokers) start(w load.Window) (stop func(context.Context, *report.Result) error) {
-	b.send(message{Window: &window{time.Duration(w.From - pace.Now()), time.Duration(w.End - w.From)}})
+// measure makes the workers of --remote-broker begin to measure. stop stores the sum of the brokers' costs in a result.
+func (all hosts) measure(w load.Window) (stop func(context.Context, *report.Result) error) {
+	all.send(message{Window: &window{time.Duration(w.From - pace.Now()), time.Duration(w.End - w.From)}})
 	return func(ctx context.Context, r *report.Result) error {
-		b.send(message{})
-		answers, err := b.receive(context.WithoutCancel(ctx), hasResult)
+		all.send(message{})
+		answers, err := all.receive(context.WithoutCancel(ctx), hasResult)
 		for i := 0; err == nil && i < len(answers); i++ {
 			r.Broker = r.Broker.With(answers[i].Result.Broker)
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -125,7 +126,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	s.window = w
 	stopLive := report.StartLive(os.Stderr, state)
 	costs, lateness := startCosts(s.o.brokerPID, s.result.Endpoint.Local(), w), watchLateness(w)
-	remoteCosts := s.target.remoteBrokers.start(w)
+	remoteCosts := s.target.remoteBrokers.measure(w)
 	var costErr error
 	run := func(ctx context.Context) error {
 		err := f(ctx)
@@ -157,30 +158,16 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 }
 
 // pin binds client and broker to the CPUs that --cpus and --broker-cpus name; unpin ends that.
-func (s *session) pin() (unpin func() error, err error) {
-	var releases []func() error
-	unpin = func() error {
-		var errs []error
-		for _, release := range releases {
-			errs = append(errs, release())
-		}
-		return errors.Join(errs...)
+func (s *session) pin() (unpin func() error, _ error) {
+	client, err := process.Pin(os.Getpid(), s.o.CPUs)
+	if err != nil {
+		return nil, fmt.Errorf("--cpus: %w", err)
 	}
-	for _, p := range []struct {
-		flag string
-		pid  int
-		cpus []int
-	}{{"--cpus", os.Getpid(), s.o.CPUs}, {"--broker-cpus", s.o.brokerPID, s.o.brokerCPUs}} {
-		if len(p.cpus) == 0 {
-			continue
-		}
-		release, err := process.Pin(p.pid, p.cpus)
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("%s: %w", p.flag, err), unpin())
-		}
-		releases = append(releases, release)
+	broker, err := process.Pin(s.o.brokerPID, s.o.brokerCPUs)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("--broker-cpus: %w", err), client())
 	}
-	return unpin, nil
+	return func() error { return errors.Join(client(), broker()) }, nil
 }
 
 func seconds(ns int64) float64 { return time.Duration(ns).Seconds() }
@@ -271,14 +258,13 @@ func clock(w load.Window) string {
 }
 
 // writeManifest writes the acknowledged ranges to the --manifest file, if that flag is set.
-func (s *session) writeManifest(m *integrity.Manifest) (err error) {
+func (s *session) writeManifest(m *integrity.Manifest) error {
 	if s.o.Manifest == "" || m == nil {
 		return nil
 	}
-	f, err := os.Create(s.o.Manifest)
-	if err != nil {
+	text, _ := json.Marshal(m) // it has only numbers and a string
+	if err := os.WriteFile(s.o.Manifest, append(text, '\n'), 0o666); err != nil {
 		return fmt.Errorf("write manifest: %w", err)
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	return m.Write(f)
+	return nil
 }

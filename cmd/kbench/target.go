@@ -39,7 +39,7 @@ type target struct {
 
 	temporary, groups []string // close deletes these topics and groups
 	fewerReplicas     bool     // some topics have fewer replicas than their recorded traffic, for lack of brokers
-	remoteBrokers     remoteBrokers
+	remoteBrokers     hosts
 }
 
 // topicSet describes topics that are created alike.

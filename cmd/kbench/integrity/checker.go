@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 )
 
@@ -146,40 +148,29 @@ func (c *Checker) Report(m *Manifest) Report {
 		}
 		return r
 	}
-	known := make(map[Stream]bool, len(m.Streams))
+	unknown := maps.Clone(c.streams)
 	for _, ms := range m.Streams {
 		stream := Stream{ms.Producer, ms.Partition}
-		known[stream] = true
-		st := c.streams[stream]
-		if st == nil {
-			st = &seen{}
-		}
-		c.settle(&r, stream, st, ms)
+		cmp.Or(c.streams[stream], new(seen)).settle(&r, ms)
+		delete(unknown, stream)
 	}
-	for stream, st := range c.streams {
-		if !known[stream] {
-			n := st.next - st.missing.Len()
-			r.Corrupt += n
-			r.note("producer %d partition %d: %d records that were never produced", stream.Producer, stream.Partition, n)
-		}
+	for stream, st := range unknown {
+		r.Corrupt += st.present()
+		r.note("producer %d partition %d: %d records that were never produced", stream.Producer, stream.Partition, st.present())
 	}
 	return r
 }
 
+func (st *seen) present() int64 { return st.next - st.missing.Len() }
+
 // settle compares one stream with its entry in the manifest.
-func (c *Checker) settle(r *Report, stream Stream, st *seen, ms ManifestStream) {
+func (st *seen) settle(r *Report, ms ManifestStream) {
+	unread := RangeSet{append(slices.Clip(st.missing.ranges), Range{st.next, math.MaxInt64})}
 	var acked, lost int64
 	first := int64(-1)
 	for _, a := range ms.Acked {
 		acked += a[1] - a[0] + 1
-		n, at := st.missing.overlap(a[0], a[1])
-		if a[1] >= st.next { // acknowledged beyond the last record read
-			from := max(a[0], st.next)
-			n += a[1] - from + 1
-			if at < 0 {
-				at = from
-			}
-		}
+		n, at := unread.overlap(a[0], a[1])
 		lost += n
 		if first < 0 {
 			first = at
@@ -188,13 +179,12 @@ func (c *Checker) settle(r *Report, stream Stream, st *seen, ms ManifestStream) 
 	r.Acked += acked
 	r.Lost += lost
 	if lost > 0 {
-		r.note("producer %d partition %d: %d acknowledged records missing, first sequence %d", stream.Producer, stream.Partition, lost, first)
+		r.note("producer %d partition %d: %d acknowledged records missing, first sequence %d", ms.Producer, ms.Partition, lost, first)
 	}
-	present := st.next - st.missing.Len()
-	r.Unacked += present - (acked - lost)
+	r.Unacked += st.present() - (acked - lost)
 	if st.next > ms.Attempted {
 		r.Corrupt += st.next - ms.Attempted
 		r.note("producer %d partition %d: read sequence %d, but only %d records were sent",
-			stream.Producer, stream.Partition, st.next-1, ms.Attempted)
+			ms.Producer, ms.Partition, st.next-1, ms.Attempted)
 	}
 }

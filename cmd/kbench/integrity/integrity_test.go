@@ -2,6 +2,7 @@ package integrity
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"math/rand/v2"
 	"testing"
@@ -210,7 +211,7 @@ func TestManifestRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	var buf bytes.Buffer
-	if err := want.Write(&buf); err != nil {
+	if err := json.NewEncoder(&buf).Encode(want); err != nil {
 		t.Fatal(err)
 	}
 	got, err := ReadManifest(&buf)
@@ -220,8 +221,8 @@ func TestManifestRoundTrip(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
-	if got.Acked() != 5 {
-		t.Errorf("Acked = %d", got.Acked())
+	if acked := NewChecker(got.Run).Report(got).Acked; acked != 5 {
+		t.Errorf("Acked = %d", acked)
 	}
 	if _, err := ReadManifest(bytes.NewReader([]byte(`{"streams":[{"attempted":2,"acked":[[0,2]]}]}`))); err == nil {
 		t.Error("a range beyond what was attempted was accepted")

@@ -91,14 +91,6 @@ func (l *Ledger) Manifest(topic string, run uint64) (*Manifest, error) {
 	return m, l.err
 }
 
-// Write writes the manifest as JSON.
-func (m *Manifest) Write(w io.Writer) error {
-	if err := json.NewEncoder(w).Encode(m); err != nil {
-		return fmt.Errorf("write manifest: %w", err)
-	}
-	return nil
-}
-
 // ReadManifest reads a manifest and checks that its ranges are sorted and within the attempted
 // sequence numbers.
 func ReadManifest(r io.Reader) (*Manifest, error) {
@@ -117,15 +109,4 @@ func ReadManifest(r io.Reader) (*Manifest, error) {
 		}
 	}
 	return m, nil
-}
-
-// Acked returns the number of acknowledged records.
-func (m *Manifest) Acked() int64 {
-	var n int64
-	for _, s := range m.Streams {
-		for _, r := range s.Acked {
-			n += r[1] - r[0] + 1
-		}
-	}
-	return n
 }

@@ -22,17 +22,18 @@ type RangeSet struct {
 // ErrTooManyRanges is returned when a set would need more than MaxRanges intervals.
 var ErrTooManyRanges = fmt.Errorf("more than %d separate ranges of sequence numbers", MaxRanges)
 
+// reaching returns the index of the first interval that holds seq or follows it.
+func (s *RangeSet) reaching(seq int64) int {
+	return sort.Search(len(s.ranges), func(i int) bool { return s.ranges[i][1] >= seq })
+}
+
 // Add adds the closed interval [from, to] to the set. Numbers that are already in the set are ignored.
 func (s *RangeSet) Add(from, to int64) error {
 	if from > to {
 		panic(fmt.Sprintf("integrity: range [%d, %d] is empty", from, to))
 	}
-	// The first interval that touches or follows [from, to]; nearly always the last one.
 	n := len(s.ranges)
-	i := n
-	if n > 0 && s.ranges[n-1][1] >= from-1 {
-		i = sort.Search(n, func(i int) bool { return s.ranges[i][1] >= from-1 })
-	}
+	i := s.reaching(from - 1) // the first interval that touches or follows [from, to]
 	j := i
 	for j < n && s.ranges[j][0] <= to+1 {
 		from, to = min(from, s.ranges[j][0]), max(to, s.ranges[j][1])
@@ -48,27 +49,18 @@ func (s *RangeSet) Add(from, to int64) error {
 // Remove takes seq out of the set and reports whether it was there. Splitting an interval may exceed MaxRanges by
 // the number of removals; callers bound what they add.
 func (s *RangeSet) Remove(seq int64) bool {
-	i := sort.Search(len(s.ranges), func(i int) bool { return s.ranges[i][1] >= seq })
-	if i == len(s.ranges) || s.ranges[i][0] > seq {
+	if !s.Contains(seq) {
 		return false
 	}
-	r := s.ranges[i]
-	switch {
-	case r[0] == r[1]:
-		s.ranges = slices.Delete(s.ranges, i, i+1)
-	case r[0] == seq:
-		s.ranges[i][0]++
-	case r[1] == seq:
-		s.ranges[i][1]--
-	default:
-		s.ranges = slices.Replace(s.ranges, i, i+1, Range{r[0], seq - 1}, Range{seq + 1, r[1]})
-	}
+	i := s.reaching(seq)
+	around := []Range{{s.ranges[i][0], seq - 1}, {seq + 1, s.ranges[i][1]}}
+	s.ranges = slices.Replace(s.ranges, i, i+1, slices.DeleteFunc(around, func(r Range) bool { return r[0] > r[1] })...)
 	return true
 }
 
 // Contains reports whether seq is in the set.
 func (s *RangeSet) Contains(seq int64) bool {
-	i := sort.Search(len(s.ranges), func(i int) bool { return s.ranges[i][1] >= seq })
+	i := s.reaching(seq)
 	return i < len(s.ranges) && s.ranges[i][0] <= seq
 }
 
@@ -87,8 +79,7 @@ func (s *RangeSet) Ranges() []Range { return s.ranges }
 // overlap returns how many numbers of [from, to] are in the set and the first of them (-1 when none).
 func (s *RangeSet) overlap(from, to int64) (n, first int64) {
 	first = -1
-	i := sort.Search(len(s.ranges), func(i int) bool { return s.ranges[i][1] >= from })
-	for ; i < len(s.ranges) && s.ranges[i][0] <= to; i++ {
+	for i := s.reaching(from); i < len(s.ranges) && s.ranges[i][0] <= to; i++ {
 		lo, hi := max(from, s.ranges[i][0]), min(to, s.ranges[i][1])
 		if first < 0 {
 			first = lo

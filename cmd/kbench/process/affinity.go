@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -17,8 +16,11 @@ const maxPinPasses = 100
 // Pin binds every thread of pid and of its descendants to the given CPUs (sched_setaffinity(2));
 // new threads inherit this. release restores each thread's previous affinity, and gives new threads
 // the previous affinity of pid's first thread. Threads that exit meanwhile are ignored. If pid does
-// not exist, Pin returns ErrGone.
+// not exist, Pin returns ErrGone. Without CPUs, it does nothing.
 func Pin(pid int, cpus []int) (release func() error, err error) {
+	if len(cpus) == 0 {
+		return func() error { return nil }, nil
+	}
 	var set unix.CPUSet
 	for _, n := range cpus {
 		if n < 0 || n > MaxCPU {
@@ -29,9 +31,9 @@ func Pin(pid int, cpus []int) (release func() error, err error) {
 	before := make(map[int]unix.CPUSet) // by thread
 	release = func() error { return unpin(pid, before) }
 	for range maxPinPasses {
-		found, err := threads(pid)
-		if err != nil {
-			return nil, errors.Join(err, release())
+		_, found := tree(pid)
+		if len(found) == 0 {
+			return nil, fmt.Errorf("process %d: %w", pid, ErrGone)
 		}
 		fresh := false
 		for _, tid := range found {
@@ -58,11 +60,8 @@ func Pin(pid int, cpus []int) (release func() error, err error) {
 
 // unpin restores the previous CPU affinity of the threads of pid and its descendants.
 func unpin(pid int, before map[int]unix.CPUSet) error {
-	found, err := threads(pid)
-	if errors.Is(err, ErrGone) {
-		return nil
-	}
-	errs := []error{err}
+	var errs []error
+	_, found := tree(pid)
 	for _, tid := range found {
 		was, known := before[tid]
 		if !known {
@@ -75,20 +74,4 @@ func unpin(pid int, before map[int]unix.CPUSet) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// threads returns the threads of pid and of its living descendants.
-func threads(pid int) ([]int, error) {
-	var tids []int
-	for _, member := range tree(pid) {
-		all, err := procfs.AllThreads(member)
-		descendantExited := member != pid && errors.Is(gone(err), ErrGone)
-		if err != nil && !descendantExited {
-			return nil, fmt.Errorf("process %d: %w", member, gone(err))
-		}
-		for _, thread := range all {
-			tids = append(tids, thread.PID)
-		}
-	}
-	return tids, nil
 }

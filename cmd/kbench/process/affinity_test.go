@@ -43,7 +43,7 @@ func TestPin(t *testing.T) {
 	if _, err := out.Read(make([]byte, 1)); err != nil { // the child has started
 		t.Fatal(err)
 	}
-	pids := tree(cmd.Process.Pid) // the kernel may not list children
+	pids, _ := tree(cmd.Process.Pid) // the kernel may not list children
 	release, err := Pin(cmd.Process.Pid, []int{first})
 	if err != nil {
 		t.Fatal(err)

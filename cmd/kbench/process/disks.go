@@ -20,7 +20,8 @@ type Disks []machine.Disk
 func DisksOf(pid int) Disks {
 	var d Disks
 	seen := make(map[uint64]bool)
-	for _, member := range tree(pid) {
+	members, _ := tree(pid)
+	for _, member := range members {
 		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", member)) // its only error is a bad pattern
 		for _, file := range files {
 			var st unix.Stat_t

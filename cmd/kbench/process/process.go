@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -48,7 +47,8 @@ var ErrGone = errors.New("no such process")
 // Read returns the usage of pid, all its threads and all its living descendants.
 func Read(pid int) (Usage, error) {
 	sum := Usage{compilers: compilerThreads{}}
-	for _, member := range tree(pid) {
+	members, _ := tree(pid)
+	for _, member := range members {
 		err := gone(sum.add(member))
 		descendantExited := member != pid && errors.Is(err, ErrGone)
 		if err != nil && !descendantExited {
@@ -108,11 +108,6 @@ type MachineTime struct {
 	CPUs   int // that these times are the sum of
 }
 
-// StolenPercent returns the steal time as a percentage of all CPU time during elapsed.
-func StolenPercent(stolen, elapsed time.Duration) float64 {
-	return 100 * stolen.Seconds() / elapsed.Seconds() / float64(runtime.NumCPU())
-}
-
 // Machine returns the times of the first line of /proc/stat.
 func Machine() (MachineTime, error) { return readMachine(procfs.DefaultMountPoint) }
 
@@ -128,12 +123,15 @@ func readMachine(dir string) (MachineTime, error) {
 }
 
 // Self returns the CPU time of the calling process.
-func Self() (time.Duration, error) {
+func Self() time.Duration { return cpuTime(unix.RUSAGE_SELF) }
+
+// Thread returns the CPU time of the calling thread.
+func Thread() time.Duration { return cpuTime(unix.RUSAGE_THREAD) }
+
+func cpuTime(who int) time.Duration {
 	var ru unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &ru); err != nil {
-		return 0, fmt.Errorf("getrusage: %w", err)
-	}
-	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano()), nil
+	_ = unix.Getrusage(who, &ru) // it fails only for an invalid argument
+	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano())
 }
 
 // gone maps the errors of reading a process that has exited to ErrGone.
@@ -144,12 +142,14 @@ func gone(err error) error {
 	return err
 }
 
-// tree returns pid and then its descendants. There are none if the kernel lacks CONFIG_PROC_CHILDREN.
-func tree(pid int) []int {
-	pids := []int{pid}
+// tree returns pid and then its descendants, and the threads of them all. There are no descendants if the kernel lacks
+// CONFIG_PROC_CHILDREN, and no threads if pid does not exist.
+func tree(pid int) (pids, tids []int) {
+	pids = []int{pid}
 	for i := 0; i < len(pids) && len(pids) < maxDescendants; i++ {
 		threads, _ := procfs.AllThreads(pids[i]) // the process may have exited
 		for _, thread := range threads {
+			tids = append(tids, thread.PID)
 			text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pids[i], thread.PID)) // procfs has no reader for it
 			for field := range strings.FieldsSeq(string(text)) {
 				if child, err := strconv.Atoi(field); err == nil {
@@ -158,5 +158,5 @@ func tree(pid int) []int {
 			}
 		}
 	}
-	return pids
+	return pids, tids
 }

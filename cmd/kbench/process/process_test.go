@@ -27,7 +27,7 @@ func TestReadSelfWithChild(t *testing.T) {
 	if u.RSSBytes < 1<<20 || u.PeakRSSBytes < u.RSSBytes/2 || u.Threads < 2 {
 		t.Errorf("usage %+v", u)
 	}
-	if len(tree(os.Getpid())) > 1 && u.Processes < 2 { // the kernel may not list children
+	if pids, _ := tree(os.Getpid()); len(pids) > 1 && u.Processes < 2 { // the kernel may not list children
 		t.Errorf("child was not counted: %+v", u)
 	}
 	if err := in.Close(); err != nil {
@@ -39,8 +39,8 @@ func TestReadSelfWithChild(t *testing.T) {
 	if _, err := Read(cmd.Process.Pid); !errors.Is(err, ErrGone) {
 		t.Errorf("ended process: %v", err)
 	}
-	if cpu, err := Self(); err != nil || cpu <= 0 {
-		t.Errorf("Self = %v, %v", cpu, err)
+	if cpu := Self(); cpu <= 0 {
+		t.Errorf("Self = %v", cpu)
 	}
 }
 

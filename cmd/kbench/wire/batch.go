@@ -44,10 +44,8 @@ func (c Codec) String() string { return codecNames[c] }
 
 // ParseCodec returns the codec that Kafka calls by this name.
 func ParseCodec(name string) (Codec, error) {
-	for i, n := range codecNames {
-		if n == name {
-			return Codec(i), nil
-		}
+	if i := slices.Index(codecNames[:], name); i >= 0 {
+		return Codec(i), nil
 	}
 	return 0, fmt.Errorf("codec %q is not one of %q", name, codecNames)
 }

@@ -75,7 +75,7 @@ func (c *Conn) Version(key, lowest, highest int16) (int16, error) {
 }
 
 // Do sends one request at the highest version both sides know and waits for its response. Error codes inside the
-// response are left to the caller. A zero timeout means no limit.
+// response are left to the caller.
 func (c *Conn) Do(req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	highest := req.MaxVersion()
 	if req.Key() == int16(kmsg.Produce) || req.Key() == int16(kmsg.Fetch) {
@@ -86,11 +86,7 @@ func (c *Conn) Do(req kmsg.Request, timeout time.Duration) (kmsg.Response, error
 		return nil, err
 	}
 	req.SetVersion(v)
-	var deadline time.Time
-	if timeout > 0 {
-		deadline = time.Now().Add(timeout)
-	}
-	return c.exchange(req, deadline)
+	return c.exchange(req, time.Now().Add(timeout))
 }
 
 func (c *Conn) exchange(req kmsg.Request, deadline time.Time) (kmsg.Response, error) {

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/cmd/kbench/internal/limits"
 )
 
 const (
@@ -132,16 +134,9 @@ func (j *journal) write(b []byte) error {
 	if j.off+int64(len(b)) > journalBytes {
 		j.off = 0
 	}
-	_, err := j.file.WriteAt(b, j.off)
+	err := limits.WriteSync(j.file, b, j.off)
 	j.off += int64(len(b))
-	if err != nil {
-		return err
-	}
-	for {
-		if err = unix.Fdatasync(int(j.file.Fd())); err != unix.EINTR {
-			return os.NewSyscallError("fdatasync", err)
-		}
-	}
+	return err
 }
 
 // close stops the journal and removes its file. No put or wait may be in progress.

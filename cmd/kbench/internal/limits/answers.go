@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kserver/cmd/kbench/process"
 	"kserver/cmd/kbench/wire"
 )
 
@@ -169,10 +170,7 @@ func (s *answerServer) close() {
 func (s *answerServer) run() (err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	before, err := threadTime()
-	if err != nil {
-		return err
-	}
+	before := process.Thread()
 	if s.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return fmt.Errorf("epoll_create1: %w", err)
 	}
@@ -199,9 +197,8 @@ func (s *answerServer) run() (err error) {
 			}
 		}
 	}
-	after, err := threadTime()
-	s.cpu = after - before
-	return err
+	s.cpu = process.Thread() - before
+	return nil
 }
 
 var answerHead [answerHeadBytes]byte
@@ -238,11 +235,4 @@ func (s *answerServer) serve(c *answerConn) (ended bool, err error) {
 		return false, nil
 	}
 	return false, fmt.Errorf("serve a response: %w", err)
-}
-
-// threadTime is the CPU time of the calling thread.
-func threadTime() (time.Duration, error) {
-	var ru unix.Rusage
-	err := unix.Getrusage(unix.RUSAGE_THREAD, &ru)
-	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano()), os.NewSyscallError("getrusage", err)
 }

@@ -109,11 +109,11 @@ func (l *Limits) syncedWrites(ctx context.Context, dir string, each time.Duratio
 	rate := func(blockBytes, size int) (perSecond float64) {
 		block := make([]byte, blockBytes)
 		failed = cmp.Or(failed, withFile(dir, size, func(f *os.File) (err error) {
-			if err := writeSync(f, nil, 0); err != nil {
+			if err := WriteSync(f, nil, 0); err != nil {
 				return err
 			}
 			perSecond, err = timed(ctx, each, maxSyncedBytes/blockBytes, func(i int) error {
-				return writeSync(f, block, int64(i*blockBytes%cmp.Or(size, maxSyncedBytes)))
+				return WriteSync(f, block, int64(i*blockBytes%cmp.Or(size, maxSyncedBytes)))
 			})
 			return err
 		}))

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writeSync writes p at off and makes it durable with fdatasync(2).
-func writeSync(f *os.File, p []byte, off int64) error {
+// WriteSync writes p at off and makes it durable with fdatasync(2).
+func WriteSync(f *os.File, p []byte, off int64) error {
 	if _, err := f.WriteAt(p, off); err != nil {
 		return err
 	}

@@ -214,8 +214,9 @@ func TestRawEndToEnd(t *testing.T) {
 				t.Fatal(err)
 			}
 			// 4000 records a second for 0.2 s are 800, plus or minus one batch per producer.
-			if c := m.Counts(); c.AllRecords != manifest.Acked() || c.Failed != 0 || c.AllRecords < 800-2*perBatch || c.AllRecords > 800+2*perBatch {
-				t.Errorf("counts %+v, ledger %d", c, manifest.Acked())
+			acked := integrity.NewChecker(manifest.Run).Report(manifest).Acked
+			if c := m.Counts(); c.AllRecords != acked || c.Failed != 0 || c.AllRecords < 800-2*perBatch || c.AllRecords > 800+2*perBatch {
+				t.Errorf("counts %+v, ledger %d", c, acked)
 			}
 			arrivals := NewArrivals(5, nil, integrity.NewChecker(5))
 			co := &ConsumeOptions{

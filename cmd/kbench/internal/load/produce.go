@@ -7,11 +7,11 @@ import (
 	"os"
 	"slices"
 	"sort"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"kserver/cmd/kbench/integrity"
 	"kserver/cmd/kbench/internal/pace"
@@ -106,21 +106,12 @@ func ProduceReal(ctx context.Context, o *ProduceOptions, m *Meter) error {
 }
 
 // RunAll runs f for 0 to n-1 in goroutines. The first failure ends the others, and is the result.
-func RunAll(ctx context.Context, n int, f func(ctx context.Context, i int) error) (first error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var once sync.Once
-	var wg sync.WaitGroup
+func RunAll(ctx context.Context, n int, f func(ctx context.Context, i int) error) error {
+	all, ctx := errgroup.WithContext(ctx)
 	for i := range n {
-		wg.Go(func() {
-			if err := f(ctx, i); err != nil {
-				once.Do(func() { first = err })
-				cancel()
-			}
-		})
+		all.Go(func() error { return f(ctx, i) })
 	}
-	wg.Wait()
-	return first
+	return all.Wait()
 }
 
 // schedule returns when the real producer with that index sends, if it sends records in groups of each.
