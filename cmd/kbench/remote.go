@@ -88,7 +88,11 @@ const cleanUpTime = 90 * time.Second
 // start adds a worker, and sends it a job.
 func (o *remoteOptions) start(to *hosts, name string, j job) error {
 	// ssh passes the program to a shell. It is the only text that a shell sees.
-	p, err := remote.Start[message](append(strings.Fields(o.ssh), name, command.Quote(o.kbench), "worker"), silenceTimeout)
+	program := command.Quote(o.kbench)
+	if path, inHome := strings.CutPrefix(o.kbench, "~/"); inHome {
+		program = "~/" + command.Quote(path)
+	}
+	p, err := remote.Start[message](append(strings.Fields(o.ssh), name, program, "worker"), silenceTimeout)
 	if err != nil {
 		return fmt.Errorf("host %s: %w", name, err)
 	}
@@ -116,6 +120,8 @@ func (all hosts) receive(ctx context.Context, expected func(message) bool) ([]me
 			return err
 		case messages[i].Error != "":
 			return fmt.Errorf("on %s: %s", all[i].name, messages[i].Error)
+		case messages[i].Failure != nil && !hasResult(messages[i]):
+			return fmt.Errorf("on %s: %w", all[i].name, messages[i].Failure)
 		case !expected(messages[i]):
 			return fmt.Errorf("the worker on %s has sent an unexpected message", all[i].name)
 		}
@@ -135,31 +141,28 @@ func (all hosts) close() {
 	closing.Wait()
 }
 
-// remoteBrokers are the workers of --remote-broker.
-type remoteBrokers struct{ hosts }
-
-// watchBrokers starts those workers. The caller closes them, unless there is an error.
-func (o *remoteOptions) watchBrokers(ctx context.Context) (b remoteBrokers, err error) {
+// watchBrokers starts the workers of --remote-broker. The caller closes them, unless there is an error.
+func (o *remoteOptions) watchBrokers(ctx context.Context) (b hosts, err error) {
 	for _, broker := range o.brokers {
 		name, pid := splitBroker(broker)
-		err = errors.Join(err, o.start(&b.hosts, name, job{BrokerPID: pid}))
+		err = errors.Join(err, o.start(&b, name, job{BrokerPID: pid}))
 	}
 	if err == nil {
 		_, err = b.receive(ctx, func(message) bool { return true })
 	}
 	if err != nil {
 		b.close()
-		return remoteBrokers{}, fmt.Errorf("--remote-broker: %w", err)
+		return nil, fmt.Errorf("--remote-broker: %w", err)
 	}
 	return b, nil
 }
 
-// start begins to measure. stop stores the sum of the brokers' costs in a result.
-func (b remoteBrokers) start(w load.Window) (stop func(context.Context, *report.Result) error) {
-	b.send(message{Window: &window{time.Duration(w.From - pace.Now()), time.Duration(w.End - w.From)}})
+// measure makes the workers of --remote-broker begin to measure. stop stores the sum of the brokers' costs in a result.
+func (all hosts) measure(w load.Window) (stop func(context.Context, *report.Result) error) {
+	all.send(message{Window: &window{time.Duration(w.From - pace.Now()), time.Duration(w.End - w.From)}})
 	return func(ctx context.Context, r *report.Result) error {
-		b.send(message{})
-		answers, err := b.receive(context.WithoutCancel(ctx), hasResult)
+		all.send(message{})
+		answers, err := all.receive(context.WithoutCancel(ctx), hasResult)
 		for i := 0; err == nil && i < len(answers); i++ {
 			r.Broker = r.Broker.With(answers[i].Result.Broker)
 		}

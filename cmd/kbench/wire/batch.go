@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // Offsets inside a v2 record batch.
@@ -42,10 +44,8 @@ func (c Codec) String() string { return codecNames[c] }
 
 // ParseCodec returns the codec that Kafka calls by this name.
 func ParseCodec(name string) (Codec, error) {
-	for i, n := range codecNames {
-		if n == name {
-			return Codec(i), nil
-		}
+	if i := slices.Index(codecNames[:], name); i >= 0 {
+		return Codec(i), nil
 	}
 	return 0, fmt.Errorf("codec %q is not one of %q", name, codecNames)
 }
@@ -91,9 +91,7 @@ func encode(sizes []int, fill func(int, []byte), codec Codec, pack func(Codec, [
 	}
 	b.bytes = make([]byte, batchHeaderSize, total)
 	for i, size := range sizes {
-		// attributes, timestamp delta, offset delta, null key, value, no headers
-		body := 1 + 1 + varintSize(int64(i)) + 1 + varintSize(int64(size)) + size + 1
-		b.bytes = binary.AppendVarint(b.bytes, int64(body))
+		b.bytes = binary.AppendVarint(b.bytes, int64(recordBytes(i, size)))
 		b.bytes = append(b.bytes, 0, 0)
 		b.bytes = binary.AppendVarint(b.bytes, int64(i))
 		b.bytes = binary.AppendVarint(b.bytes, -1)
@@ -110,28 +108,47 @@ func encode(sizes []int, fill func(int, []byte), codec Codec, pack func(Codec, [
 		b.bytes = append(b.bytes[:batchHeaderSize:batchHeaderSize], packed...)
 		b.values = nil
 	}
-	h := b.bytes
+	b.writeHeader(int16(codec), timestampMs)
+	b.Seal()
+	return b, nil
+}
+
+// NewBatch returns a batch of count records that are encoded and compressed already. It has no producer id. Seal must follow.
+func NewBatch(records []byte, count int, codec Codec, transactional bool, timestampMs int64) *Batch {
+	b, attributes := &Batch{bytes: slices.Concat(make([]byte, batchHeaderSize), records), count: count}, int16(codec)
+	if transactional {
+		attributes |= 1 << 4
+	}
+	b.writeHeader(attributes, timestampMs)
+	return b
+}
+
+func (b *Batch) writeHeader(attributes int16, timestampMs int64) {
+	h, count := b.bytes, b.count
 	binary.BigEndian.PutUint32(h[batchLengthOffset:], uint32(len(h)-batchLengthPreamble))
 	binary.BigEndian.PutUint32(h[batchLengthPreamble:], ^uint32(0)) // leader epoch -1
 	h[batchMagicOffset] = 2
-	binary.BigEndian.PutUint16(h[batchAttrOffset:], uint16(codec))
+	binary.BigEndian.PutUint16(h[batchAttrOffset:], uint16(attributes))
 	binary.BigEndian.PutUint32(h[batchLastDelta:], uint32(count-1))
 	binary.BigEndian.PutUint64(h[batchBaseTimeOffset:], uint64(timestampMs))
 	binary.BigEndian.PutUint64(h[batchBaseTimeOffset+8:], uint64(timestampMs))
 	binary.BigEndian.PutUint32(h[batchCountOffset:], uint32(count))
 	b.SetProducer(-1, -1, -1)
-	b.Seal()
-	return b, nil
 }
 
 // BatchBytes returns the size of an uncompressed batch of count records of size bytes.
 func BatchBytes(count, size int) int {
 	n := batchHeaderSize
 	for i := range count {
-		body := 1 + 1 + varintSize(int64(i)) + 1 + varintSize(int64(size)) + size + 1
-		n += varintSize(int64(body)) + body
+		body := recordBytes(i, size)
+		n += kbin.VarintLen(int32(body)) + body
 	}
 	return n
+}
+
+// recordBytes counts the attributes, timestamp delta, offset delta, null key, value and empty headers of the ith record.
+func recordBytes(i, size int) int {
+	return 1 + 1 + kbin.VarintLen(int32(i)) + 1 + kbin.VarintLen(int32(size)) + size + 1
 }
 
 // Bytes returns the encoded batch; it belongs to b.
@@ -157,11 +174,6 @@ func (b *Batch) Seal() {
 	binary.BigEndian.PutUint32(b.bytes[batchCRCOffset:], crc32.Checksum(b.bytes[batchAttrOffset:], castagnoli))
 }
 
-func varintSize(v int64) int {
-	var buf [binary.MaxVarintLen64]byte
-	return binary.PutVarint(buf[:], v)
-}
-
 // VisitRecords calls f with the offset and the value of every record of one uncompressed batch. The values are
 // slices of batch. It checks the batch's checksum and shape, and returns ErrCompressed when there is a codec.
 func VisitRecords(batch []byte, f func(offset int64, value []byte) error) error {
@@ -179,19 +191,18 @@ func VisitRecords(batch []byte, f func(offset int64, value []byte) error) error 
 		return nil // control batch
 	}
 	base := int64(binary.BigEndian.Uint64(batch))
-	rest := batch[batchHeaderSize:]
+	rest := kbin.Reader{Src: batch[batchHeaderSize:]}
 	for range binary.BigEndian.Uint32(batch[batchCountOffset:]) {
-		size, n := binary.Varint(rest)
-		if n <= 0 || size < 1 || size > int64(len(rest)-n) {
+		record := kbin.Reader{Src: rest.VarintBytes()}
+		record.Int8()    // attributes
+		record.Varlong() // timestamp delta
+		delta := record.Varint()
+		record.VarintBytes() // key
+		value := record.VarintBytes()
+		if !record.Ok() {
 			return errBadRecord
 		}
-		rec := rest[n : n+int(size)]
-		rest = rest[n+int(size):]
-		delta, value, err := recordValue(rec)
-		if err != nil {
-			return err
-		}
-		if err := f(base+delta, value); err != nil {
+		if err := f(base+int64(delta), value); err != nil {
 			return err
 		}
 	}
@@ -199,35 +210,3 @@ func VisitRecords(batch []byte, f func(offset int64, value []byte) error) error 
 }
 
 var errBadRecord = errors.New("malformed record")
-
-// recordValue extracts the offset delta and the value from a record that has no length prefix. A
-// null value is nil.
-func recordValue(rec []byte) (delta int64, value []byte, err error) {
-	rec = rec[1:] // attributes
-	field := func() int64 {
-		v, n := binary.Varint(rec)
-		if n <= 0 {
-			err = errBadRecord
-			return 0
-		}
-		rec = rec[n:]
-		return v
-	}
-	blob := func() []byte {
-		n := field()
-		if n > int64(len(rec)) {
-			err = errBadRecord
-		}
-		if err != nil || n < 0 {
-			return nil
-		}
-		b := rec[:n]
-		rec = rec[n:]
-		return b
-	}
-	field() // timestamp delta
-	delta = field()
-	blob() // key
-	value = blob()
-	return delta, value, err
-}

@@ -3,13 +3,15 @@ package load
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
+	"slices"
 	"sort"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"kserver/cmd/kbench/integrity"
 	"kserver/cmd/kbench/internal/pace"
@@ -18,7 +20,7 @@ import (
 
 // ProduceOptions say what is produced, where and how fast.
 type ProduceOptions struct {
-	Via       wire.Via
+	Via       wire.Via `json:"-"`
 	Brokers   []string // bootstrap addresses
 	ClientID  string
 	Topic     string
@@ -48,7 +50,6 @@ type ProduceOptions struct {
 	Incidents       *Incidents
 	Payload         *Payload
 	Ledger          *integrity.Ledger // nil without verification
-	Replay          *Replay           // takes the place of Payload and Keys for recorded traffic; see NewReplay
 
 	// TransactionRecords is how many records a real producer sends in each transaction; 0 is without transactions.
 	TransactionRecords int
@@ -105,21 +106,12 @@ func ProduceReal(ctx context.Context, o *ProduceOptions, m *Meter) error {
 }
 
 // RunAll runs f for 0 to n-1 in goroutines. The first failure ends the others, and is the result.
-func RunAll(ctx context.Context, n int, f func(ctx context.Context, i int) error) (first error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var once sync.Once
-	var wg sync.WaitGroup
+func RunAll(ctx context.Context, n int, f func(ctx context.Context, i int) error) error {
+	all, ctx := errgroup.WithContext(ctx)
 	for i := range n {
-		wg.Go(func() {
-			if err := f(ctx, i); err != nil {
-				once.Do(func() { first = err })
-				cancel()
-			}
-		})
+		all.Go(func() error { return f(ctx, i) })
 	}
-	wg.Wait()
-	return first
+	return all.Wait()
 }
 
 // schedule returns when the real producer with that index sends, if it sends records in groups of each.
@@ -137,21 +129,23 @@ type lane struct {
 }
 
 // rawLanes splits every producer's partitions by leader. Producers begin at different partitions.
-func rawLanes(producers int, leaders map[int32]string) []lane {
-	var lanes []lane
+func rawLanes(producers int, leaders map[int32]string) (lanes []lane) {
+	all := slices.Sorted(maps.Keys(leaders))
 	for i := range producers {
-		byAddr := make(map[string]int)
-		for k := range len(leaders) {
-			p := int32((k + i) % len(leaders))
-			at, ok := byAddr[leaders[p]]
-			if !ok {
-				at = len(lanes)
-				byAddr[leaders[p]] = at
-				lanes = append(lanes, lane{worker: i, addr: leaders[p]})
-			}
-			lanes[at].partitions = append(lanes[at].partitions, p)
-			lanes[at].share += 1 / float64(len(leaders)*producers)
+		first := i % len(all)
+		lanes = append(lanes, lanesOf(i, slices.Concat(all[first:], all[:first]), leaders, 1/float64(len(all)*producers))...)
+	}
+	return lanes
+}
+
+// lanesOf splits a worker's partitions by leader. Each partition has that share.
+func lanesOf(worker int, partitions []int32, leaders map[int32]string, share float64) (lanes []lane) {
+	for _, p := range partitions {
+		at := slices.IndexFunc(lanes, func(l lane) bool { return l.addr == leaders[p] })
+		if at < 0 {
+			at, lanes = len(lanes), append(lanes, lane{worker: worker, addr: leaders[p]})
 		}
+		lanes[at].partitions, lanes[at].share = append(lanes[at].partitions, p), lanes[at].share+share
 	}
 	return lanes
 }

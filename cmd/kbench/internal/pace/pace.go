@@ -41,6 +41,9 @@ func SleepUntil(ctx context.Context, t int64) error {
 	return ctx.Err()
 }
 
+// Sleep is SleepUntil for a duration.
+func Sleep(ctx context.Context, d time.Duration) error { return SleepUntil(ctx, Now()+int64(d)) }
+
 // Schedule is when events are due, in nanoseconds of Now's clock.
 type Schedule struct {
 	Start    int64
@@ -104,9 +107,6 @@ func (p *Pacer) Wait(ctx context.Context, end int64) (due int64, ok bool) {
 		p.clock.SleepUntil(min(due, now+int64(maxSleep)))
 	}
 }
-
-// Skip passes over the next n events.
-func (p *Pacer) Skip(n int) { p.next += int64(n) }
 
 // Left returns how many events are due before end, and have not been returned by Wait.
 func (p *Pacer) Left(end int64) int64 {

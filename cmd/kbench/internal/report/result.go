@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"runtime"
@@ -340,18 +339,16 @@ func WriteJSON(name string, v any) error {
 	if err != nil {
 		return fmt.Errorf("encode result: %w", err)
 	}
-	tmp := name + ".tmp"
-	if err := os.WriteFile(tmp, append(b, '\n'), 0o644); err != nil {
-		return fmt.Errorf("write result: %w", err)
-	}
-	if err := os.Rename(tmp, name); err != nil {
-		return fmt.Errorf("write result: %w", err)
-	}
-	return nil
+	return Replace(name, append(b, '\n'))
 }
 
-// WriteLine writes the result as one line of JSON.
-func (r *Result) WriteLine(out io.Writer) error { return json.NewEncoder(out).Encode(r) }
+// Replace writes a file of results atomically.
+func Replace(name string, content []byte) error {
+	if err := os.WriteFile(name+".tmp", content, 0o644); err != nil {
+		return fmt.Errorf("write result: %w", err)
+	}
+	return os.Rename(name+".tmp", name)
+}
 
 // AgainstLimits computes OfLimits. Which limit applies depends on the broker's durability and on
 // the payload, so the reader has to choose the relevant one.
