@@ -26,7 +26,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		OtherCluster: func(to peer.Node, clusterID string) { n.control.ReachedOtherCluster(to, clusterID) },
 	})
 	n.control = control.New(control.Config{
-		Broker: n.cfg.Broker, Live: n.live, InitialUsers: initialUsers,
+		Broker: n.cfg.Broker, Live: n.live, InitialUsers: initialUsers, Reservations: link.Reservations,
 		Endpoints: n.advertised(), ControllerHost: n.env.Controller.Host, ControllerPort: n.env.Controller.Port,
 		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Usage: n.usage, Store: n.storeReport, Fail: n.fail,
 		Replicas: func() control.Replicas { return n.replicas }, Logins: n.healthReport, ShortOfCPU: n.env.ShortOfCPU,

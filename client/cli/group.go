@@ -175,7 +175,7 @@ func newGroupDescribeCommand(c *connection) *cobra.Command {
 			if err == nil {
 				err = s.cluster.addOffsets(ctx, &g)
 			}
-			if err == nil && !g.active() {
+			if err == nil {
 				g.Waiting, err = client.WhyMembersWait(ctx, s.cluster.cl, name)
 			}
 			if failures.add(err) {

@@ -56,7 +56,7 @@ type promotion struct {
 	Groups    int   `json:"groups"`
 	OffsetsMs int64 `json:"offsets_ms"`
 	ContactMs int64 `json:"contact_ms"`
-	mirrors   []operations.MirrorStatus
+	forwards  bool
 }
 
 // mirrorCut is where copying has ended in a partition. Lag is what the source had beyond that at the last contact.
@@ -65,6 +65,8 @@ type mirrorCut struct {
 	Cut     int64 `json:"cut"`
 	Lag     int64 `json:"lag_records"`
 	Aborted int   `json:"aborted_transactions"`
+	// Exposed is operations.MirrorPartition.Exposed.
+	Exposed int64 `json:"exposed_records"`
 }
 
 func promote(ctx context.Context, s *session, change operations.AlterLink) error {
@@ -78,13 +80,13 @@ func promote(ctx context.Context, s *session, change operations.AlterLink) error
 	if err != nil {
 		return err
 	}
-	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs, l.ContactMs, nil}
+	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs, l.ContactMs, false}
 	if altered.Obstacles.Total > 0 {
 		return p.refuse(s.out, change.ValidateOnly)
 	}
 	topics := slices.Sorted(slices.Values(altered.Topics))
-	p.mirrors = mirrorsOf(l, topics)
-	for _, m := range p.mirrors { // a promoted topic no longer shows why it had stopped
+	for _, m := range mirrorsOf(l, topics) { // a promoted topic no longer shows why it had stopped
+		p.forwards = p.forwards || m.Forwarding != nil
 		if m.Problem != "" && change.Action == operations.LinkFailover {
 			p.Note("warning: topic %s: %s", m.Topic, m.Problem)
 		}
@@ -97,6 +99,9 @@ func promote(ctx context.Context, s *session, change operations.AlterLink) error
 	mirrors := mirrorsOf(l, topics)
 	for _, m := range mirrors {
 		p.addCuts(m)
+	}
+	if !change.ValidateOnly || change.Action == operations.LinkFailover { // a promotion would wait for them
+		p.noteForwarded()
 	}
 	p.Title = fmt.Sprintf("link %s: %s %s", p.Name, count(len(topics), "topic"), p.Done)
 	err = s.out.show(p, func(w io.Writer) error { return p.print(w, change.Action == operations.LinkFailover) })
@@ -132,7 +137,7 @@ func awaitPromotion(s *session, link string, topics []string) (l operations.Link
 
 func (p *promotion) addCuts(m operations.MirrorStatus) {
 	for _, part := range m.Partitions {
-		cut := mirrorCut{operations.Partition{Topic: m.Topic, Index: part.Index}, part.End, operations.Unknown, part.OpenTxns}
+		cut := mirrorCut{operations.Partition{Topic: m.Topic, Index: part.Index}, part.End, operations.Unknown, part.OpenTxns, part.Exposed}
 		if part.End != operations.Unknown && part.SourceEnd >= part.End {
 			cut.Lag = part.SourceEnd - part.End
 		}
@@ -163,7 +168,6 @@ func (p promotion) print(w io.Writer, failover bool) error {
 		headings, columns = headings+" LAST-KNOWN-LAG ABORTED-TRANSACTIONS", 5
 		p.Note("last contact with the source: %s", knownTime(p.ContactMs, " ago"))
 		p.Note("records that the source has from the cut on are missing here; there can be more than the last known lag")
-		p.noteForwarded()
 		p.Note("topic settings: up to a minute older than the last contact; check any retention that was raised since then")
 		p.Note("group offsets: %s; consumers repeat what they have read since then", groupOffsetsAge(p.Groups, p.OffsetsMs))
 	}
@@ -180,18 +184,14 @@ func (p promotion) print(w io.Writer, failover bool) error {
 	return errors.Join(printPlan(w, command.Plan{p.PlanPart}), Table(w, headings, rows))
 }
 
-// noteForwarded says how many acknowledged forwarded records a failover lacks.
+// noteForwarded says how many acknowledged forwarded records are missing.
 func (p *promotion) noteForwarded() {
-	forwards, complete := false, true
-	for _, m := range p.mirrors {
-		forwards = forwards || m.Forwarding != nil
-		if m.Forwarding != nil && m.Forwarding.Exposed != 0 {
-			complete = false
-			p.Note("topic %s: acknowledged forwarded records that are missing, all of producers without idempotence: at most %s",
-				m.Topic, knownNumber(m.Forwarding.Exposed))
-		}
+	exposed := slices.DeleteFunc(slices.Clone(p.Cuts), func(c mirrorCut) bool { return c.Exposed == 0 })
+	for _, c := range exposed {
+		p.Note("partition %s/%d: acknowledged forwarded records that are missing, all of producers without idempotence: at most %s",
+			c.Topic, c.Index, knownNumber(c.Exposed))
 	}
-	if forwards && complete {
+	if p.forwards && len(exposed) == 0 {
 		p.Note("forwarded records: no acknowledged one is missing")
 	}
 }

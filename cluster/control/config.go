@@ -20,6 +20,7 @@ import (
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
+	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
@@ -43,6 +44,8 @@ type Config struct {
 	// ServeEnvelope handles a client request that this node forwarded, and that has come back because
 	// this node is now the active controller.
 	ServeEnvelope func(req *kmsg.EnvelopeRequest, done func(kmsg.Response))
+	// Reservations is as in controller.Config.
+	Reservations func(*metadata.MetadataImage) func(topic string) *protocol.Error
 	// Replicas returns the node's replicas, once the broker joins its cluster.
 	Replicas func() Replicas
 	// Usage is as membership.UsageSampler.Measure.
@@ -83,7 +86,7 @@ func (c *Config) controllerConfig() controller.Config {
 	b := c.Broker
 	cfg := controller.Config{
 		NodeID: b.NodeID, NumPartitions: b.Topics.NumPartitions, ReplicationFactor: b.Topics.ReplicationFactor,
-		FitFactor:     !b.Topics.FactorSet,
+		FitFactor: !b.Topics.FactorSet, Reservations: c.Reservations,
 		DisableDelete: !b.Topics.Delete, ValidateTopic: settingRules{c.Live}.validateNewTopic, SessionTimeout: b.Session.Timeout,
 		Tokens: controller.TokenConfig(b.Tokens), Dedicated: !b.Roles.Broker, ExtendSessions: !b.Session.TimeoutSet,
 		ClusterID: c.newClusterID, InitialUsers: c.InitialUsers, MaxPending: c.MaxPending, FirstLeaderEpoch: c.FirstLeaderEpoch,

@@ -75,16 +75,6 @@ func (m *Manager) Forwards(topic metadata.UUID) bool {
 	return known == nil || known.forwards
 }
 
-// Reserves reports whether a link forwards the topic of that name, once it has a mirror. A producer must not create it meanwhile:
-// its records would never reach the source.
-func (m *Manager) Reserves(topic string) bool {
-	image := m.image()
-	return slices.ContainsFunc(*m.links.Load(), func(l *link) bool {
-		c := l.configured.Load()
-		return c.State != operations.LinkEnded && c.topic(topic) && c.forwards(topic) && !image.PromotedBy(&c.Link).Has(topic)
-	})
-}
-
 // Forward passes batches to the sources of their mirrors. It owns them until it calls done, with what is left of the timeout.
 func (m *Manager) Forward(batches []*Batch, timeout time.Duration, done func(left time.Duration)) {
 	timeout = min(max(timeout, minForwardTimeout), maxForwardTimeout)

@@ -74,7 +74,7 @@ func (m *Manager) admit(t *serial.Task, name string, topics []string) *protocol.
 		return &protocol.Error{Code: here.Code}
 	}
 	for _, l := range links {
-		if here.Members || l.copiesAny(here.Own) { // it has moved
+		if l.copiesAny(here.Own) { // it has moved
 			continue
 		}
 		if why := l.whyWait(t, name, l.copiesAny(here.Copied)); why != "" {

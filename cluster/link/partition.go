@@ -118,9 +118,8 @@ type progress struct {
 	Final     bool                   `json:"final,omitempty"`
 	Settled   operations.MirrorState `json:"settled,omitempty"`
 	History   metadata.MirrorHistory `json:"history,omitzero"`
-	// QuietMs and Exposed are as in operations.MirrorTraffic. Drained is forwarding.drained. Denied means that the source denies Write.
+	// QuietMs is as in operations.MirrorTraffic. Drained is forwarding.drained. Denied means that the source denies Write.
 	QuietMs int64 `json:"quiet_ms"`
-	Exposed int64 `json:"exposed,omitempty"`
 	Drained bool  `json:"drained,omitempty"`
 	Denied  bool  `json:"denied,omitempty"`
 }
@@ -135,7 +134,7 @@ func (p *partition) progress(now time.Time, nowMs int64) progress {
 	r := progress{MirrorPartition: unknownPartition(p.id.Index), Topic: p.id.TopicID, Epoch: p.epoch, Final: p.final(), Settled: p.settled}
 	r.OpenTxns, r.Problem, r.Stopped = p.openTxns, sentence(p.problem), isStop(p.problem)
 	r.QuietMs, r.Drained, r.Denied = p.forwarding.quietMs(now), p.forwarding.drained(now), now.Before(p.deniedUntil)
-	r.Exposed = p.forwarding.exposed(p.log.HighWatermark())
+	r.Exposed = p.forwarding.exposed(p.log.HighWatermark(), p.of.forwards)
 	r.History, r.Unverified = p.history, p.history.Doubts > p.history.Verified
 	if p.fetching && p.problem == nil && nowMs < p.throttledMs && nowMs > inMs(p.seen.ms, refreshInterval) {
 		r.Problem = fmt.Sprintf("a quota of the source holds it back for another %d s", 1+(p.throttledMs-nowMs)/1000)

@@ -56,7 +56,8 @@ func (l *link) gatherAfter(t *serial.Task, req *NodeRequest) *view {
 func (v *view) of(m *mirror, index int) progress {
 	p, ok := v.reports[reportKey{m.partitionID(index), m.Partitions[index].LeaderEpoch}]
 	if !ok {
-		p.MirrorPartition, p.QuietMs, p.Exposed = unknownPartition(int32(index)), operations.Unknown, operations.Unknown
+		p.MirrorPartition, p.QuietMs = unknownPartition(int32(index)), operations.Unknown
+		p.Exposed = new(forwarding).exposed(0, m.forwards)
 		p.Problem = "the mirror has no leader, or its leader has not reported"
 	}
 	return p
@@ -133,7 +134,8 @@ func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
 		}
 		if cuts != nil {
 			cut := cuts[i]
-			if p.End, p.SourceEnd, p.ContactMs, p.OpenTxns = cut.Offset, cut.SourceEnd, cut.ContactMs, int(cut.OpenTxns); p.SourceEnd >= 0 {
+			p.End, p.SourceEnd, p.ContactMs, p.OpenTxns, p.Exposed = cut.Offset, cut.SourceEnd, cut.ContactMs, int(cut.OpenTxns), cut.Exposed
+			if p.SourceEnd >= 0 {
 				p.Records = max(0, p.SourceEnd-p.End)
 			}
 		}
@@ -158,8 +160,7 @@ func (v *view) trafficOf(m *mirror) *operations.MirrorTraffic {
 	sum := v.traffic[m.Name]
 	sum.QuietMs = math.MaxInt64
 	for i := range m.Partitions {
-		own := v.of(m, i)
-		sum.QuietMs, sum.Exposed = min(sum.QuietMs, own.QuietMs), known(sum.Exposed, own.Exposed, sum.Exposed+own.Exposed)
+		sum.QuietMs = min(sum.QuietMs, v.of(m, i).QuietMs)
 	}
 	return &sum
 }

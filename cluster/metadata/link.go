@@ -56,17 +56,22 @@ type Cut struct {
 	OpenTxns  int64 `json:"open_transactions"`
 	// Start is the log start offset at a failover, or else 0.
 	Start int64 `json:"start,omitempty"`
+	// Exposed is operations.MirrorPartition.Exposed.
+	Exposed int64 `json:"exposed,omitempty"`
 }
 
 const linksResource, mirrorName = "links", "mirror"
 
 func noteMirror(topic UUID) note { return note{topic.String(), mirrorName} }
 
-// noteCuts lists the fields of each partition's Cut, but for Start.
+// noteCuts lists the fields of each partition's Cut, but for Start and Exposed.
 func noteCuts(topic UUID) note { return note{topic.String(), "mirror.cuts"} }
 
 // noteStarts lists each Cut.Start, unless all are 0.
 func noteStarts(topic UUID) note { return note{topic.String(), "mirror.starts"} }
+
+// noteExposed lists each Cut.Exposed, unless all are 0.
+func noteExposed(topic UUID) note { return note{topic.String(), "mirror.exposed"} }
 
 func noteSettings(topic UUID) note { return note{topic.String(), "mirror.settings"} }
 
@@ -186,14 +191,18 @@ func (m *MetadataImage) MirrorSettings(topic UUID) (s MirrorSettings) {
 
 // CutRecords returns the records that store the cuts of a topic's partitions.
 func CutRecords(topic UUID, cuts []Cut) []Record {
-	var numbers, starts []int64
+	var numbers, starts, exposed []int64
 	for _, c := range cuts {
-		numbers, starts = append(numbers, c.Offset, c.SourceEnd, c.ContactMs, c.OpenTxns), append(starts, c.Start)
+		numbers = append(numbers, c.Offset, c.SourceEnd, c.ContactMs, c.OpenTxns)
+		starts, exposed = append(starts, c.Start), append(exposed, c.Exposed)
 	}
 	if !slices.ContainsFunc(cuts, func(c Cut) bool { return c.Start > 0 }) {
 		starts = nil
 	}
-	return append(noteCuts(topic).setList(numbers), noteStarts(topic).setList(starts)...)
+	if !slices.ContainsFunc(cuts, func(c Cut) bool { return c.Exposed != 0 }) {
+		exposed = nil
+	}
+	return slices.Concat(noteCuts(topic).setList(numbers), noteStarts(topic).setList(starts), noteExposed(topic).setList(exposed))
 }
 
 // Cuts returns nil before operations.MirrorSealing. It lacks the partitions that were added after the promotion.
@@ -205,6 +214,10 @@ func (m *MetadataImage) Cuts(t *Topic) (cuts []Cut) {
 		starts := noteStarts(t.ID).listIn(m)
 		for i := range min(len(starts), len(cuts)) {
 			cuts[i].Start = starts[i]
+		}
+		exposed := noteExposed(t.ID).listIn(m)
+		for i := range min(len(exposed), len(cuts)) {
+			cuts[i].Exposed = exposed[i]
 		}
 	}
 	return cuts

@@ -58,8 +58,9 @@ func TestLinkNotesAreStable(t *testing.T) {
 	l.Settings.Topics = []string{"t"}
 	var got strings.Builder
 	for _, r := range []Record{
-		l.Record(), Mirror{id, "c", id, "sealing", true, 3, 4, 5, 6}.Record(id), CutRecords(id, []Cut{{1, 2, 3, 4, 0}})[0],
-		CutRecords(id, []Cut{{Start: 5}})[1], MirrorSettings{[]string{"a"}, map[string]string{"b": "c"}}.Record(id),
+		l.Record(), Mirror{id, "c", id, "sealing", true, 3, 4, 5, 6}.Record(id), CutRecords(id, []Cut{{1, 2, 3, 4, 0, 0}})[0],
+		CutRecords(id, []Cut{{Start: 5}})[1], CutRecords(id, []Cut{{Exposed: -1}})[1],
+		MirrorSettings{[]string{"a"}, map[string]string{"b": "c"}}.Record(id),
 		MirrorCurrentRecord(id, 7), MirrorFailureRecord(PartitionID{id, 2}, "why"), NewImage("").PromotedBy(&l).Set("t", ""),
 		MirrorEndsRecords(id, []int64{8, 9})[0],
 		NewImage("").MergeMirrorHistories(&Topic{ID: id, Partitions: make([]*Partition, 2)}, map[int32]MirrorHistory{1: {1, 2, 3, 4, 5, 6}})[0],
@@ -73,6 +74,7 @@ ID mirror={"link":"ID","source_cluster":"c","source_id":"ID","state":"sealing","
 		`"since_ms":5,"stopped_ms":6};
 ID mirror.cuts=1,2,3,4;
 ID mirror.starts=5;
+ID mirror.exposed=-1;
 ID mirror.settings={"inherited":["a"],"raised":{"b":"c"}};
 ID mirror.current=7;
 ID mirror.failure.2=why;

@@ -11,6 +11,9 @@ import (
 	"kserver/protocol/operations"
 )
 
+// A wait that may end without the mirror looks for the lease this often.
+const leaseChecks, leaseCheckInterval = 100, 250 * time.Millisecond
+
 var errPastCut = protocol.Errorf(protocol.NotEnoughReplicasAfterAppend, "The mirror was promoted before it had the records from its source.")
 
 // WaitMirrored calls w, perhaps at once, when the mirror has committed a batch to which its source has given the offsets in info.
@@ -18,11 +21,7 @@ var errPastCut = protocol.Errorf(protocol.NotEnoughReplicasAfterAppend, "The mir
 func (p *Partition) WaitMirrored(info engine.AppendInfo, atMost time.Duration, w purgatory.Reached, token int32) {
 	wait := &mirrorWait{p: p, lastOffset: info.LastOffset, w: w, stop: func() {}}
 	if atMost > 0 {
-		wait.stop = p.m.cfg.Clock.AfterFunc(atMost, func() {
-			if p.stillCopies(info.LeaderEpoch) && wait.claim() {
-				w.Reached(token, nil)
-			}
-		})
+		wait.stop = p.m.cfg.Clock.AfterFunc(atMost, func() { wait.trustSource(info.LeaderEpoch, token, leaseChecks) })
 	}
 	if already, err := p.WaitAppended(info, true, wait, token); already || err != nil {
 		wait.Reached(token, err)
@@ -39,6 +38,22 @@ type mirrorWait struct {
 }
 
 func (m *mirrorWait) claim() bool { return !m.ended.Swap(true) }
+
+// trustSource ends the wait without the mirror. Like acks=1, that needs a lease, which the controller grants only on request.
+func (m *mirrorWait) trustSource(epoch, token int32, checks int) {
+	if m.ended.Load() {
+		return
+	}
+	if m.p.Leadership().Replicas > 1 {
+		m.p.m.lease.TookAcksOne()
+	}
+	switch {
+	case m.p.stillCopies(epoch) && m.claim():
+		m.w.Reached(token, nil)
+	case checks > 1:
+		m.p.m.cfg.Clock.AfterFunc(leaseCheckInterval, func() { m.trustSource(epoch, token, checks-1) })
+	}
+}
 
 // Reached implements purgatory.Reached. Past the cut, the source's offsets belong to other records here.
 func (m *mirrorWait) Reached(token int32, err error) {

@@ -252,10 +252,11 @@ func TestForwardingToASlowSource(t *testing.T) {
 // The source confirms a record, and never lets the mirror have it.
 func TestForwardingToASourceThatWithholds(t *testing.T) {
 	t.Parallel()
-	source, target := newOddSource(t, "delete", 0), startBroker(t)
+	source, u := newOddSource(t, "delete", 0), startCluster(t)
 	close(source.produces)
-	u := userOf(t, target)
-	u.run(exitOK, words("link create prod --topics orders --forward orders --source "+source.address.String())...)
+	u.start(2, "broker")
+	target := u.start(3, "broker")
+	u.run(exitOK, words("link create prod --topics orders --forward orders --replication-factor 3 --source "+source.address.String())...)
 	u.awaitMirrored(1)
 	var stored atomic.Int64
 	source.change(func() {
@@ -271,7 +272,8 @@ func TestForwardingToASourceThatWithholds(t *testing.T) {
 	if err != nil || r.Offset != 1 || stored.Load() != 1 {
 		t.Errorf("offset %d, stored %d times: %v", r.Offset, stored.Load(), err)
 	}
-	u.contains(exitOK, "link failover prod", "topic orders: acknowledged forwarded records that are missing", "at most 1")
+	u.run(exitOK, words("link alter prod --forward=")...)
+	u.contains(exitOK, "link failover prod", "partition orders/0: acknowledged forwarded records that are missing", "at most 1")
 }
 
 func TestForwardedTopicsStayTheSources(t *testing.T) {
@@ -288,6 +290,7 @@ func TestForwardedTopicsStayTheSources(t *testing.T) {
 	}
 	u.awaitOutput("own", words("topic list")...)
 	u.run(client.ExitNotFound, words("topic describe orders")...)
+	u.contains(exitFailed, "topic create orders", "Link prod forwards topics of this name")
 
 	// The commands of the last release send no patterns.
 	settings := operations.LinkSettings{Source: []string{address}, Topics: []string{".*"}, ExcludeGroups: []string{"g"}}
@@ -405,6 +408,29 @@ func TestGroupFollows(t *testing.T) {
 			u.contains(exitOK, "group describe billing", "type "+name, "members 1")
 		})
 	}
+}
+
+func TestAMemberOfAnotherTopicAdmitsNobody(t *testing.T) {
+	t.Parallel()
+	source, address, _ := linkSource(t)
+	old, read := member(t, address)
+	expectOffsets(t, read, 0, 1, 2)
+	if err := old.CommitUncommittedOffsets(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	target := startBroker(t)
+	u := userOf(t, target)
+	u.run(exitOK, words("link create prod --topics orders --source "+address)...)
+	u.run(exitOK, words("produce own -v x")...)
+	if err := clientOf(t, target, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("own")).PollFetches(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	u.awaitOutput("orders", words("group describe billing")...)
+	_, read = member(t, target)
+	u.awaitOutput("it still has members at the source", words("group describe billing")...)
+	old.Close()
+	source.run(exitOK, words("produce orders -v d")...)
+	expectOffsets(t, read, 3)
 }
 
 // A second site's consumers start without the source, and those of its own topics whatever the source's do.

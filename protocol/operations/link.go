@@ -198,8 +198,6 @@ type MirrorTraffic struct {
 	Direct    int64 `json:"direct_records"`
 	// QuietMs is for how long no partition is known to have had a direct record, or Unknown.
 	QuietMs int64 `json:"quiet_ms"`
-	// Exposed is the most forwarded records that were acknowledged, and that the mirror lacks, or Unknown. None has a producer id.
-	Exposed int64 `json:"exposed_records"`
 }
 
 // LinkStatus describes a link.
@@ -250,6 +248,8 @@ type MirrorPartition struct {
 	MirrorLag
 	// OpenTxns counts the open transactions. From MirrorSealing on, it counts those that were aborted at the cut.
 	OpenTxns int `json:"open_transactions,omitempty"`
+	// Exposed is the most forwarded records that were acknowledged, and that the mirror lacks, or Unknown. None has a producer id.
+	Exposed int64 `json:"exposed_records,omitempty"`
 	// Problem says why it does not copy now. Stopped means that this will not pass without an operator.
 	Problem string `json:"problem,omitempty"`
 	Stopped bool   `json:"stopped,omitempty"`

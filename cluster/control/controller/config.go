@@ -36,6 +36,8 @@ type Config struct {
 	// InQuorum reports whether a node is a quorum member, voting or not. If it is nil, no node is a
 	// member.
 	InQuorum func(id int32) bool
+	// Reservations returns the check that refuses the names which cluster links reserve. By default none is reserved.
+	Reservations func(*metadata.MetadataImage) func(topic string) *protocol.Error
 	// TakenOver reports whether the log since the last snapshot was begun by Kafka. Optional.
 	TakenOver func() bool
 	// Members returns the members of the quorum and their state. By default there are none.
@@ -171,6 +173,11 @@ func (c *Config) EnsureDefaults() {
 	}
 	if c.Planner == nil {
 		c.Planner = c.Executor
+	}
+	if c.Reservations == nil {
+		c.Reservations = func(*metadata.MetadataImage) func(string) *protocol.Error {
+			return func(string) *protocol.Error { return nil }
+		}
 	}
 	if c.Serving == nil {
 		c.Serving = func() bool { return true }

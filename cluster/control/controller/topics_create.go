@@ -94,6 +94,7 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 	var records, notes []metadata.Record
 	var all []*metadata.Topic
 	pl, pinned, guard := c.newPlacer(image), balancer.NewPinning(image), policy.NewGuard(image)
+	reserved := c.cfg.Reservations(image)
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
@@ -105,6 +106,9 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 			continue
 		}
 		created, err := c.planTopic(image, pl, t)
+		if err == nil {
+			err = reserved(t.Name)
+		}
 		var planned []metadata.Record
 		if err == nil {
 			planned = appendTopic(nil, created)

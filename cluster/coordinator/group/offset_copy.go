@@ -176,23 +176,22 @@ func (c *Coordinator) Copies(partition int32, topics []string, done func([]Readi
 
 // Presence is what this cluster has of a group.
 type Presence struct {
-	Code    protocol.ErrorCode
-	Members bool
-	// Own has the topics in which it has committed an offset here, and Copied the others with an offset from a link.
+	Code protocol.ErrorCode
+	// Own has the topics in which it has committed an offset here or that its members read, and Copied the others with an offset
+	// from a link.
 	Copied, Own []string
 }
 
 // Presence describes a group for a link. done is called once.
 func (c *Coordinator) Presence(id string, done func(Presence)) {
 	c.do(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
-		if g := s.groups[id]; g != nil && g.size() > 0 {
-			done(Presence{Members: true})
-			return
-		}
+		g := s.groups[id]
+		classic, _ := g.(*classicGroup)
+		reads := g != nil && g.size() > 0 && (classic == nil || classic.subscribedKnown)
 		var found Presence
 		for name, partitions := range s.offsets[id] {
 			topic, _ := s.cfg.Topics.TopicByName(name)
-			mirroring, copied, own := s.cfg.Mirroring(name), false, false
+			mirroring, copied, own := s.cfg.Mirroring(name), false, reads && g.subscribes(name)
 			for _, o := range partitions {
 				if !o.predates(topic, mirroring) {
 					copied, own = copied || o.copied, own || !o.copied
