@@ -2,6 +2,7 @@ package interop
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -152,6 +153,13 @@ func (l *ledger) distinctOf(partition int32) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.seen[partition])
+}
+
+// offsetsOf returns the offsets of a partition that have been delivered, in any order.
+func (l *ledger) offsetsOf(partition int32) []int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.seen[partition]))
 }
 
 // changesOf counts the assignments and revocations a member has seen.

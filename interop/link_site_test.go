@@ -78,13 +78,22 @@ func withKafka(t *testing.T, release string) func(*broker.Spec) {
 // link runs a kserver link command on the test's link. The command has to succeed.
 func (s *site) link(verb string, flags ...string) {
 	s.t.Helper()
+	if err := s.tryLink(verb, flags...); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// tryLink is like link, but returns the output of a failed command as an error.
+func (s *site) tryLink(verb string, flags ...string) error {
+	s.t.Helper()
 	args := append([]string{"link", verb, linkName, "-b", s.addr, "--timeout", testTimeout.String()}, flags...)
 	out, err := exec.CommandContext(s.ctx, suite.spec.Binary, args...).CombinedOutput()
 	if err != nil {
-		s.t.Fatalf("kserver link %s: %v\n%s", verb, err, out)
+		return fmt.Errorf("kserver link %s: %w\n%s", verb, err, out)
 	}
 	s.printed = append(s.printed, out...)
 	s.logf("kserver link %s has succeeded", verb)
+	return nil
 }
 
 // await is like eventually, but polls less often, and gives up if a client has failed.

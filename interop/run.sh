@@ -33,7 +33,7 @@ migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
 # The tests of cluster links, which also run alone, and those of them that the step link leaves to link-rest.
 links='^TestLink|^TestUpgradeOfALink'
-other_links='^TestLink$/^(3.9|2.8|kserver)$|^TestLinkFlink$'
+other_links='^TestLink$/^(3.9|2.8|kserver)$|^TestLinkRolling$/^3.9$|^TestLinkFlink$'
 # The upgrade that every change must pass.
 upgrade='^TestUpgrade$'
 # The tests that need MinIO.

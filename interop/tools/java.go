@@ -36,8 +36,8 @@ type Java struct {
 // process.
 var Locate = sync.OnceValues(func() (*Java, error) {
 	return locate("pom.xml", []string{
-		"Connection.java", "JavaShare.java", "JavaTraffic.java", "JavaTransactions.java", "SteadyClients.java", "ToolDriver.java",
-		"TopicDump.java", "WordCount.java",
+		"Connection.java", "JavaInstance.java", "JavaShare.java", "JavaTraffic.java", "JavaTransactions.java", "SteadyClients.java",
+		"ToolDriver.java", "TopicDump.java", "WordCount.java",
 	})
 })
 

@@ -1,0 +1,424 @@
+package interop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/confluentinc/confluent-kafka-go/v2/kafka"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestLinkRolling moves applications from Kafka to mirrors that forward, one instance at a time, while nodes of both clusters are
+// killed. One application moves back, and the others keep running through the promotion.
+func TestLinkRolling(t *testing.T) {
+	javaTools(t) // compiles the program before any cluster runs
+	for _, layout := range []kafkaLayout{{release: "4.4.0"}, {release: "3.9.1"}} {
+		t.Run(layout.String(), func(t *testing.T) {
+			source := startSite(t, 3, bothSites, withKafka(t, layout.release))
+			m := &rollingMove{source: source, target: startSite(t, 3, bothSites)}
+			m.add("returns", franzInstance, "range")
+			m.add("franz-go", franzInstance, "cooperative-sticky")
+			m.add("librdkafka", librdkafkaInstance, "range")
+			m.add("java", javaInstance, "classic")
+			if layout.newGroups() {
+				m.add("librdkafka-consumer", librdkafkaInstance, byBroker)
+				m.add("java-consumer", javaInstance, "consumer")
+			}
+			m.run(m.apps[0], m.apps[1:])
+		})
+	}
+}
+
+// rollingMove has the clusters and the applications of TestLinkRolling. The source's await notices the failure of any client.
+type rollingMove struct {
+	source, target *site
+	apps           []*movingApp
+}
+
+// movingApp produces to the topic of its name, and consumes it with the group of that name.
+type movingApp struct {
+	name, strategy string
+	launch         instanceStarter
+	ledgers        map[*site]*ledger
+	running        [2]*instance
+	instances      []*instance // also the stopped ones
+}
+
+func (m *rollingMove) add(name string, launch instanceStarter, strategy string) {
+	m.source.create(groupPartitions, nil, name)
+	ledgers := map[*site]*ledger{m.source: newLedger(), m.target: newLedger()}
+	m.apps = append(m.apps, &movingApp{name: name, strategy: strategy, launch: launch, ledgers: ledgers})
+}
+
+func (m *rollingMove) run(returning *movingApp, staying []*movingApp) {
+	source, target := m.source, m.target
+	m.restart(0, source, m.apps...)
+	m.restart(1, source, m.apps...)
+	target.link("create", "--source", source.addr, "--topics", ".*", "--forward", ".*")
+	for _, a := range m.apps {
+		target.awaitCopy(source, a.name)
+	}
+
+	m.restart(0, target, m.apps...)
+	for _, a := range m.apps {
+		m.awaitWaiting(a)
+	}
+	m.killAndRestart(0, source, target)
+	for _, a := range m.apps {
+		if n := a.ledgers[target].changesOf(a.running[0].name); n > 0 {
+			source.t.Fatalf("%s has got partitions at the target while it has a member at the source", a.name)
+		}
+	}
+	m.restart(1, target, m.apps...)
+	for _, a := range m.apps {
+		m.wantResumed(a)
+	}
+	m.killAndRestart(1, target)
+
+	m.restart(0, source, returning)
+	m.restart(1, source, returning)
+	target.link("alter", "--exclude-topics", returning.name, "--exclude-groups", returning.name)
+	m.promote()
+	m.awaitProgress()
+
+	for _, a := range m.apps {
+		m.finish(a)
+	}
+	returning.wantStored(source)
+	for _, a := range staying {
+		a.wantStored(target)
+		for p, end := range source.offsets(logEnds, a.name) {
+			if end >= int64(len(a.acked(p.partition))) {
+				source.t.Errorf("%v: the source has all %d records, even those from after the promotion", p, end)
+			}
+		}
+	}
+	target.wantCleanLogs()
+}
+
+// restart replaces one instance of each application with a new one at a site.
+func (m *rollingMove) restart(slot int, at *site, apps ...*movingApp) {
+	for _, a := range apps {
+		if old := a.running[slot]; old != nil {
+			m.flush(old)
+			old.close()
+		}
+		in := &instance{at: at, watcher: m.source, memberOptions: memberOptions{
+			addr: at.addr, topic: a.name, group: a.name, strategy: a.strategy, ledger: a.ledgers[at],
+			name: fmt.Sprint(a.name, "-", len(a.instances)),
+		}}
+		in.send, in.close = a.launch(at.t, in)
+		in.stopSending = m.source.repeat(in.name, in.sendNext)
+		a.running[slot], a.instances = in, append(a.instances, in)
+	}
+	m.awaitProgress()
+	m.source.logf("instance %d of %d applications has started", slot, len(apps))
+}
+
+// killAndRestart kills a node of each site. The applications have to advance while these nodes are down.
+func (m *rollingMove) killAndRestart(node int, sites ...*site) {
+	for _, s := range sites {
+		s.must(s.brokers[node].Kill())
+	}
+	for _, s := range sites {
+		s.awaitBrokers(2)
+	}
+	m.awaitProgress()
+	for _, s := range sites {
+		s.must(s.brokers[node].Run(s.ctx))
+		s.awaitInSync()
+	}
+	m.awaitProgress()
+	m.source.logf("node %d of %d clusters was killed, and is back", node+1, len(sites))
+}
+
+// awaitWaiting waits until the target has offsets of a group, and says that its members wait for those at the source.
+func (m *rollingMove) awaitWaiting(a *movingApp) {
+	m.source.await("the waiting members of "+a.name, func() error {
+		if offsets, err := m.target.admin.FetchOffsets(m.target.ctx, a.name); len(offsets) == 0 {
+			return errors.Join(err, errors.New("no offsets are copied"))
+		}
+		out, err := exec.CommandContext(m.target.ctx, suite.spec.Binary, "group", "describe", a.name, "-b", m.target.addr).CombinedOutput()
+		if !strings.Contains(string(out), "it still has members at the source") {
+			return errors.Join(err, fmt.Errorf("kserver group describe says\n%s", out))
+		}
+		return nil
+	})
+}
+
+// wantResumed checks that a group has begun at the target exactly at its last offsets of the source.
+func (m *rollingMove) wantResumed(a *movingApp) {
+	m.source.await("the last offsets of "+a.name, func() error {
+		last, err := m.source.admin.FetchOffsets(m.source.ctx, a.name)
+		if err = errors.Join(err, last.Error()); err != nil {
+			return err
+		}
+		for p := range int32(groupPartitions) {
+			if first, want := slices.Min(a.ledgers[m.target].offsetsOf(p)), last[a.name][p].At; first != want {
+				m.source.t.Errorf("%s begins partition %d at offset %d, but has committed %d at the source", a.name, p, first, want)
+			}
+		}
+		return nil
+	})
+}
+
+// promote repeats the command if it refuses only because a mirror or the source was slow, as it tells the operator to do.
+func (m *rollingMove) promote() {
+	m.source.await("the promotion", func() error {
+		err := m.target.tryLink("promote")
+		if err == nil {
+			return nil
+		}
+		m.source.logf("%v", err)
+		slow := strings.Contains(err.Error(), "try again") || strings.Contains(err.Error(), "catch up")
+		if !slow {
+			m.source.t.FailNow()
+		}
+		return err
+	})
+}
+
+// awaitProgress waits until every running instance has got new records acknowledged, and its group has read them. Of the members
+// that do not have to wait for the source, each must own partitions.
+func (m *rollingMove) awaitProgress() {
+	sent := make(map[*instance][groupPartitions]int)
+	for _, a := range m.apps {
+		for _, in := range a.live() {
+			sent[in], _ = in.state()
+		}
+	}
+	for in := range sent {
+		m.awaitAcked(in, sent[in], 1)
+	}
+	for _, a := range m.apps {
+		members := make(map[*site][]string)
+		for _, in := range a.live() {
+			members[in.at] = append(members[in.at], in.name)
+		}
+		reading := m.source
+		if len(members[m.source]) == 0 {
+			reading = m.target
+		}
+		a.ledgers[reading].awaitReading(reading.t, groupPartitions, members[reading]...)
+		m.awaitDelivered(a)
+	}
+}
+
+// awaitAcked waits until each partition has acknowledged the records that an instance had sent, and some more.
+func (m *rollingMove) awaitAcked(in *instance, sent [groupPartitions]int, more int) {
+	m.source.await("the acknowledgements of "+in.name, func() error {
+		_, acked := in.state()
+		for p := range acked {
+			if len(acked[p]) < sent[p]+more {
+				return fmt.Errorf("%d of %d in partition %d", len(acked[p]), sent[p]+more, p)
+			}
+		}
+		return nil
+	})
+}
+
+// awaitDelivered waits until a group has got every record that is acknowledged now, from either cluster.
+func (m *rollingMove) awaitDelivered(a *movingApp) {
+	for p := range int32(groupPartitions) {
+		acked := a.acked(p)
+		m.source.await("the group "+a.name, func() error {
+			got := slices.Concat(a.ledgers[m.source].offsetsOf(p), a.ledgers[m.target].offsetsOf(p))
+			slices.Sort(got)
+			for _, r := range acked {
+				if _, found := slices.BinarySearch(got, r.offset); !found {
+					return fmt.Errorf("it has not got offset %d of partition %d", r.offset, p)
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// flush stops an instance's producer, and waits for all acknowledgements.
+func (m *rollingMove) flush(in *instance) {
+	in.stopSending()
+	sent, _ := in.state()
+	m.awaitAcked(in, sent, 0)
+}
+
+// finish stops an application after its group has got all records.
+func (m *rollingMove) finish(a *movingApp) {
+	for _, in := range a.running {
+		m.flush(in)
+	}
+	m.awaitDelivered(a)
+	for _, in := range a.running {
+		in.close()
+	}
+	for s, book := range a.ledgers {
+		book.checkOwners(s.t)
+	}
+}
+
+func (a *movingApp) live() []*instance {
+	return slices.DeleteFunc(slices.Clone(a.running[:]), func(in *instance) bool { return in == nil })
+}
+
+// acked returns the acknowledgements of all instances for a partition.
+func (a *movingApp) acked(partition int32) (all []acknowledgement) {
+	for _, in := range a.instances {
+		_, acked := in.state()
+		all = append(all, acked[partition]...)
+	}
+	return all
+}
+
+// wantStored checks that a site has each record at its acknowledged offset, in the order of its producer, and no other record.
+func (a *movingApp) wantStored(s *site) {
+	logs := s.read(kgo.ReadUncommitted(), a.name)
+	for p := range int32(groupPartitions) {
+		log, acked := logs[topicPartition{a.name, p}], a.acked(p)
+		if len(log) != len(acked) {
+			s.t.Fatalf("%s-%d has %d records, but %d were acknowledged", a.name, p, len(log), len(acked))
+		}
+		stored, next := make(map[string]int64), make(map[string]int)
+		for _, r := range log {
+			producer, n, _ := strings.Cut(string(r.Value), "/")
+			if n != strconv.Itoa(next[producer]) {
+				s.t.Fatalf("%s-%d has %s at offset %d, want number %d", a.name, p, r.Value, r.Offset, next[producer])
+			}
+			stored[string(r.Value)] = r.Offset
+			next[producer]++
+		}
+		for _, r := range acked {
+			if offset, found := stored[r.value]; !found || offset != r.offset {
+				s.t.Fatalf("%s-%d: %s was acknowledged with offset %d, but is at %d (found: %t)", a.name, p, r.value, r.offset, offset, found)
+			}
+		}
+	}
+}
+
+// instance is an idempotent producer and a member of its application's group.
+type instance struct {
+	memberOptions
+	at, watcher        *site // the watcher's await gives up if the instance fails
+	send               sender
+	stopSending, close func()
+
+	mu    sync.Mutex
+	turn  int32
+	sent  [groupPartitions]int
+	acked [groupPartitions][]acknowledgement
+}
+
+type acknowledgement struct {
+	offset int64
+	value  string
+}
+
+// sender produces a record without waiting for the result, which goes to instance.ack.
+type sender func(partition int32, value string) error
+
+// instanceStarter starts the clients of an instance.
+type instanceStarter func(t *testing.T, in *instance) (send sender, stop func())
+
+// sendNext sends a numbered batch of records to the next partition.
+func (in *instance) sendNext(context.Context) (err error) {
+	const batch = 3
+	in.mu.Lock()
+	partition := in.turn % groupPartitions
+	first := in.sent[partition]
+	in.turn, in.sent[partition] = in.turn+1, first+batch
+	in.mu.Unlock()
+	for i := range batch {
+		err = errors.Join(err, in.send(partition, fmt.Sprint(in.name, "/", first+i)))
+	}
+	return err
+}
+
+func (in *instance) ack(partition int32, offset int64, value []byte, err error) {
+	if err != nil {
+		in.fail(err)
+		return
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.acked[partition] = append(in.acked[partition], acknowledgement{offset, string(value)})
+}
+
+// fail reports the first error of any client, unless the test has ended.
+func (in *instance) fail(err error) {
+	if t := in.watcher.t; t.Context().Err() == nil && !in.watcher.clientFailed.Swap(true) {
+		t.Errorf("%s: %v", in.name, err)
+	}
+}
+
+func (in *instance) state() (sent [groupPartitions]int, acked [groupPartitions][]acknowledgement) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.sent, in.acked
+}
+
+func franzInstance(t *testing.T, in *instance) (sender, func()) {
+	client, member := in.at.producer(kgo.RecordPartitioner(kgo.ManualPartitioner())), franzJoin(t, in.memberOptions)
+	return func(partition int32, value string) error {
+		client.Produce(t.Context(), &kgo.Record{Topic: in.topic, Partition: partition, Value: []byte(value)}, func(r *kgo.Record, err error) {
+			in.ack(r.Partition, r.Offset, r.Value, err)
+		})
+		return nil
+	}, func() { client.Close(); member.close() }
+}
+
+func librdkafkaInstance(t *testing.T, in *instance) (sender, func()) {
+	producer, err := kafka.NewProducer(rdConfig(in.addr, "enable.idempotence", true, "message.timeout.ms", 0))
+	in.at.must(err)
+	t.Cleanup(producer.Close)
+	go func() {
+		for event := range producer.Events() {
+			if m, ok := event.(*kafka.Message); ok {
+				in.ack(m.TopicPartition.Partition, int64(m.TopicPartition.Offset), m.Value, m.TopicPartition.Error)
+			}
+		}
+	}()
+	member := librdkafkaJoin(t, in.memberOptions)
+	return func(partition int32, value string) error {
+		to := kafka.TopicPartition{Topic: &in.topic, Partition: partition}
+		return producer.Produce(&kafka.Message{TopicPartition: to, Value: []byte(value)}, nil)
+	}, func() { producer.Close(); member.close() }
+}
+
+// javaInstance runs JavaInstance.java. Its strategy is a group.protocol.
+func javaInstance(t *testing.T, in *instance) (sender, func()) {
+	cmd := javaTools(t).Start(t.Context(), "JavaInstance", in.addr, in.topic, in.group, in.strategy)
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	stdin, err := cmd.StdinPipe()
+	in.at.must(err)
+	stdout, err := cmd.StdoutPipe()
+	in.at.must(err, cmd.Start())
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait) // it is killed with the test's context
+	running.Go(func() {
+		parseEvents(t, stdout, func(e event) {
+			switch e.Name {
+			case "acked":
+				in.ack(e.Partition, e.Offset, []byte(e.Value), nil)
+			case "assigned":
+				in.ledger.assigned(in.name, -1, []int32{e.Partition})
+			case "revoked":
+				in.ledger.revoked(in.name, []int32{e.Partition})
+			case "delivered":
+				in.ledger.delivered(in.name, e.Partition, e.Offset)
+			}
+		})
+		if err := cmd.Wait(); err != nil {
+			in.fail(fmt.Errorf("%w\n%s", err, &stderr))
+		}
+	})
+	return func(partition int32, value string) error {
+		_, err := fmt.Fprintln(stdin, partition, value)
+		return err
+	}, func() { in.at.must(stdin.Close()); running.Wait() }
+}
