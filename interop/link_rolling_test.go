@@ -119,11 +119,12 @@ func (m *rollingMove) restart(slot int, at *site, apps ...*movingApp) {
 		a.running[slot], a.instances = in, append(a.instances, in)
 	}
 	m.awaitProgress()
-	m.source.logf("instance %d of %d applications has started", slot, len(apps))
+	m.source.logf("instance %d has started in %d of the applications", slot+1, len(apps))
 }
 
 // killAndRestart kills a node of each site. The applications have to advance while these nodes are down.
 func (m *rollingMove) killAndRestart(node int, sites ...*site) {
+	m.source.logf("killing node %d in %d of the clusters", node+1, len(sites))
 	for _, s := range sites {
 		s.must(s.brokers[node].Kill())
 	}
@@ -131,12 +132,13 @@ func (m *rollingMove) killAndRestart(node int, sites ...*site) {
 		s.awaitBrokers(2)
 	}
 	m.awaitProgress()
+	m.source.logf("the applications have advanced")
 	for _, s := range sites {
 		s.must(s.brokers[node].Run(s.ctx))
 		s.awaitInSync()
 	}
 	m.awaitProgress()
-	m.source.logf("node %d of %d clusters was killed, and is back", node+1, len(sites))
+	m.source.logf("all replicas are in sync again")
 }
 
 // awaitWaiting waits until the target has offsets of a group, and says that its members wait for those at the source.
