@@ -296,7 +296,7 @@ func (a *movingApp) wantStored(s *site) {
 		}
 		for _, r := range acked {
 			if offset, found := stored[r.value]; !found || offset != r.offset {
-				s.t.Fatalf("%s-%d: %s was acknowledged with offset %d, but is at %d (found: %t)", a.name, p, r.value, r.offset, offset, found)
+				s.t.Fatalf("%s-%d does not have %s at its acknowledged offset %d", a.name, p, r.value, r.offset)
 			}
 		}
 	}
@@ -366,9 +366,8 @@ func (in *instance) state() (sent [groupPartitions]int, acked [groupPartitions][
 func franzInstance(t *testing.T, in *instance) (sender, func()) {
 	client, member := in.at.producer(kgo.RecordPartitioner(kgo.ManualPartitioner())), franzJoin(t, in.memberOptions)
 	return func(partition int32, value string) error {
-		client.Produce(t.Context(), &kgo.Record{Topic: in.topic, Partition: partition, Value: []byte(value)}, func(r *kgo.Record, err error) {
-			in.ack(r.Partition, r.Offset, r.Value, err)
-		})
+		next := &kgo.Record{Topic: in.topic, Partition: partition, Value: []byte(value)}
+		client.Produce(t.Context(), next, func(r *kgo.Record, err error) { in.ack(r.Partition, r.Offset, r.Value, err) })
 		return nil
 	}, func() { client.Close(); member.close() }
 }
