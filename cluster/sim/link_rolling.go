@@ -94,7 +94,9 @@ func (l *clusterLink) startNewMember() {
 	}
 	l.keepHeartbeating(w.newAdmin().client, 0, func() {}, func(code protocol.ErrorCode, _ int32) bool {
 		l.rolling.joined = code == protocol.None
-		if l.rolling.joined && l.stateOf(topicName) == operations.Mirroring && l.oldMemberStays() {
+		// A link that does not forward serves a second site, which admits members when it cannot ask the source.
+		mustWait := l.settings.Forward != nil && l.stateOf(topicName) == operations.Mirroring && l.oldMemberStays()
+		if l.rolling.joined && mustWait {
 			w.failf("group %q has members on both clusters", l.rollingGroup())
 		}
 		return !l.rolling.joined

@@ -30,7 +30,7 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.MetadataUnsynced:    4,
 	planted.EmptyDiskVotes:      18,
 	planted.MoveDropsFirst:      14,
-	planted.MarkersNotAwaited:   56,
+	planted.MarkersNotAwaited:   68,
 	planted.DecisionForgotten:   17,
 	planted.OffsetsAtOnce:       10,
 	planted.TaskTwice:           14,
@@ -39,12 +39,14 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.PointSplitsCommit:   10,
 	planted.ReadsAhead:          3,
 	planted.FencedCommits:       1,
-	planted.GivenTwice:          2,
+	planted.GivenTwice:          4,
 	planted.DeletedBeforeUpload: 1,
 
-	planted.MirrorOffsetsEarly:     12,
+	planted.MirrorOffsetsEarly:     13,
 	planted.MirrorMissesTombstones: 52,
 	planted.MirrorTrustsSource:     6,
+	planted.MirrorAcksPastCut:      109,
+	planted.MirrorForgetsForwarded: 1,
 }
 
 // TestPlanted: the simulation detects each deliberately planted bug. If a change of the histories makes
