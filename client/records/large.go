@@ -10,17 +10,26 @@ import (
 // decodeLarge reads the truncated records of a list again if they may need a schema, which cannot decode a part of a value. When a read
 // fails or ctx is done, the rest is left to be shown as bytes.
 func (t topic) decodeLarge(ctx context.Context, list []Record, schemas payload.Schemas) {
-	t.pieceBytes = minPiece
+	type address struct {
+		partition int32
+		offset    int64
+	}
+	pending := make(map[address]*Record)
 	for i := range list {
-		r := &list[i]
-		if !needsWhole(r.Key, r.KeySize, r.keyHeader) && !needsWhole(r.Value, r.ValueSize, r.valueHeader) {
+		if r := &list[i]; needsWhole(r.Key, r.KeySize, r.keyHeader) || needsWhole(r.Value, r.ValueSize, r.valueHeader) {
+			pending[address{r.Partition, r.Offset}] = r
+		}
+	}
+	t.pieceBytes = minPiece
+	for _, r := range list {
+		if pending[address{r.Partition, r.Offset}] == nil || r.decoded != nil {
 			continue
 		}
 		_, err := t.read(ctx, r.Partition, r.Offset, func(_ recordbatch.Batch, whole *recordbatch.Record, offset int64) bool {
-			if offset == r.Offset {
-				r.decodeWhole(whole, t.detail.Topic, schemas)
+			if listed := pending[address{r.Partition, offset}]; listed != nil && listed.decoded == nil {
+				listed.decodeWhole(whole, t.detail.Topic, schemas)
 			}
-			return offset <= r.Offset
+			return ctx.Err() == nil
 		})
 		if err != nil || ctx.Err() != nil {
 			return

@@ -65,7 +65,8 @@ type Result struct {
 	// Searched is the number of records examined, and Until the timestamp of the last one.
 	Searched int64
 	Until    time.Time
-	// UsualUntil is the timestamp up to which the usual partitions of the key were searched, if that is beyond Until.
+	// UsualUntil is the timestamp up to which the usual partitions of the key were searched, if that is beyond Until. All
+	// Records are then from those.
 	UsualUntil time.Time
 	// Bytes is the number of bytes fetched.
 	Bytes int64

@@ -208,22 +208,25 @@ func (s *search) run(ctx context.Context) (Result, error) {
 	return s.result, nil
 }
 
-// mergeAll searches all partitions. If that does not end within half the budget, a search for a key spends the rest on the key's usual
+// mergeAll searches all partitions. If that has not found a key within the budget, it spends half as much again on the key's usual
 // partitions, where it gets much further.
 func (s *search) mergeAll(ctx context.Context) error {
+	if err := s.merge(ctx, s.cursors, s.budget, &s.result.Until); err != nil || len(s.result.Records) > 0 {
+		return err
+	}
 	usual := s.want.usualPartitions(len(s.topic.detail.Partitions))
 	favored := slices.DeleteFunc(slices.Clone(s.cursors), func(c *cursor) bool { return c.done() || !usual[c.partition] })
-	if len(favored) == 0 || len(favored) == len(s.cursors) {
-		return s.merge(ctx, s.cursors, s.budget, &s.result.Until)
+	if len(favored) == len(s.cursors) {
+		return nil
 	}
-	half := budget{s.budget.records / 2, s.budget.bytes / 2, s.budget.time / 2}
-	if err := s.merge(ctx, s.cursors, half, &s.result.Until); err != nil || len(s.result.Records) >= s.limit {
-		return err
+	more := budget{s.result.Searched + s.budget.records/2, s.result.Bytes + s.budget.bytes/2, time.Since(s.began) + s.budget.time/2}
+	for _, c := range favored {
+		c.until = s.began.Add(more.time)
 	}
 	if err := s.fillAll(ctx, favored); err != nil {
 		return err
 	}
-	return s.merge(ctx, favored, s.budget, &s.result.UsualUntil)
+	return s.merge(ctx, favored, more, &s.result.UsualUntil)
 }
 
 // merge takes steps from filled cursors in timestamp order, until all are done or the search has reached a limit. It sets until to the

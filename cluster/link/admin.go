@@ -152,6 +152,7 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 	} else if len(req.Settings.Forward) == 0 {
 		stored.Settings.Forward = nil
 	}
+	stored.Forwarded = slices.Compact(slices.Sorted(slices.Values(slices.Concat(stored.Forwarded, stored.Settings.Forward))))
 	if _, err := m.change(t, &metadata.LinkChange{Link: stored, Write: true, ValidateOnly: true}); errors.Is(err, peer.ErrUnsupported) {
 		return nil, protocol.Errorf(protocol.UnsupportedVersion, "The controller runs a release without links. Upgrade all nodes first.")
 	} else if err != nil {

@@ -44,9 +44,8 @@ type forwarding struct {
 	unanswered []int64
 	// accepted has the offsets from counted on that the source has given to batches, in order.
 	accepted []offsetRange
-	// exposedEnd is past the last batch that this leader may have acknowledged although the mirror lacks it. firstEnd is the first
-	// end that it has seen, below which an earlier leader may have done that.
-	exposedEnd, firstEnd int64
+	// exposedEnd is past the last batch that may be acknowledged although the mirror lacks it. Another leader may have sent it.
+	exposedEnd int64
 }
 
 // offsetRange is the offsets from first to next, exclusive.
@@ -91,7 +90,7 @@ func (f *forwarding) answered(floor int64, got offsetRange, now time.Time) {
 // saw notes an end of the source.
 func (f *forwarding) saw(end int64, now time.Time) {
 	if f.quietSince.IsZero() {
-		f.counted, f.firstEnd, f.quietSince = end, end, now
+		f.counted, f.exposedEnd, f.quietSince = end, end, now
 	}
 	f.end = max(f.end, end)
 	f.count(now)
@@ -120,15 +119,12 @@ func (f *forwarding) count(now time.Time) {
 // expose notes an accepted batch without a producer id. Its acknowledgement waits for the mirror only briefly.
 func (f *forwarding) expose(got offsetRange) { f.exposedEnd = max(f.exposedEnd, got.next) }
 
-// exposed is operations.MirrorPartition.Exposed. forwards is the link's present setting.
-func (f *forwarding) exposed(highWatermark int64, forwards bool) int64 {
-	switch {
-	case !forwards:
-		return max(0, f.exposedEnd-highWatermark)
-	case f.quietSince.IsZero():
+// exposed is operations.MirrorPartition.Exposed, for a mirror that has ever forwarded.
+func (f *forwarding) exposed(highWatermark int64) int64 {
+	if f.quietSince.IsZero() {
 		return operations.Unknown
 	}
-	return max(0, max(f.exposedEnd, f.firstEnd)-highWatermark)
+	return max(0, f.exposedEnd-highWatermark)
 }
 
 // quietMs is operations.MirrorTraffic.QuietMs.

@@ -19,7 +19,7 @@ import (
 //	batch name=A                 a client's batch; state=STATE is the mirror's, and with "lagging" it is not current
 //	answer name=A first=N next=N the source's response; without offsets, it was an error or was lost
 //	                             with "plain", the batch has no producer id
-//	exposed end=N                what a failover would say about a mirror with that high watermark; with "ended", after forwarding
+//	exposed end=N                what a failover would say about a mirror with that high watermark
 //	hold until=S                 a promotion's request
 //	join                         a new member, with a line of groupState's fields for each case
 //
@@ -61,7 +61,7 @@ func (s *forwardingScript) run(t *testing.T, d *datadriven.TestData) string {
 	case "join":
 		return scriptJoins(d.Input)
 	case "exposed":
-		return fmt.Sprint(s.exposed(end, !d.HasArg("ended")))
+		return fmt.Sprint(s.exposed(end))
 	case "saw":
 		s.saw(end, now)
 	case "answer":

@@ -32,6 +32,7 @@ type link struct {
 	warned   loglimit.Limiter[string]
 	tasks    serial.Tasks
 	selects  selection
+	ever     selection // has only metadata.Link.Forwarded
 	source   *source
 	rate     throttle.Throttle
 	readTurn throttle.Turn // of ReadLinkSource
@@ -69,11 +70,11 @@ type mirror struct {
 	*metadata.Topic
 	metadata.Mirror
 	// These are from its settings.
-	compacted     bool
-	tombstoneLife int64
-	forwards      bool
-	traffic       *traffic // the same in all images
-	link          *link
+	compacted              bool
+	tombstoneLife          int64
+	forwards, hasForwarded bool
+	traffic                *traffic // the same in all images
+	link                   *link
 }
 
 func (l *link) newMirror(t *metadata.Topic, note metadata.Mirror) *mirror {
@@ -81,7 +82,8 @@ func (l *link) newMirror(t *metadata.Topic, note metadata.Mirror) *mirror {
 	if known := l.m.mirror(t.ID); known != nil {
 		counts = known.traffic
 	}
-	return &mirror{t, note, configs.MirrorCompacted(t.Configs), tombstoneLife(t.Configs), l.selects.forwards(t.Name), counts, l}
+	forwards, hasForwarded := l.selects.forwards(t.Name), l.ever.forwards(t.Name)
+	return &mirror{t, note, configs.MirrorCompacted(t.Configs), tombstoneLife(t.Configs), forwards, hasForwarded, counts, l}
 }
 
 func (m *mirror) copies() bool { return m.State == operations.Mirroring }
@@ -127,6 +129,7 @@ func (l *link) configure(to metadata.Link) {
 	}
 	l.Link, l.described = to, time.Time{}
 	l.selects, _ = newSelection(&to.Settings) // checkSettings has accepted them
+	l.ever.forward, _ = compile(to.Forwarded)
 	l.configured.Store(&configuration{to, l.selects})
 	l.rate.SetRate(float64(cmp.Or(to.Settings.Rate, math.MaxInt64)))
 }

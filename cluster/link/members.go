@@ -51,7 +51,7 @@ type joiningGroup struct {
 
 func (g *joiningGroup) abandoned(now time.Time) bool { return now.Sub(g.triedAt).Abs() > waitLifetime }
 
-// Admit calls done with nil when a new member may join a group, or else with a retriable error. topics is the member's subscription,
+// Admit calls done with nil when a member may join a group, or else with a retriable error. topics is the member's subscription,
 // or empty if that is not known.
 func (m *Manager) Admit(name string, topics []string, done func(*protocol.Error)) {
 	if !m.image().HasLinks() || planted.Is(planted.MirrorAdmitsMembers) {

@@ -134,7 +134,7 @@ func (p *partition) progress(now time.Time, nowMs int64) progress {
 	r := progress{MirrorPartition: unknownPartition(p.id.Index), Topic: p.id.TopicID, Epoch: p.epoch, Final: p.final(), Settled: p.settled}
 	r.OpenTxns, r.Problem, r.Stopped = p.openTxns, sentence(p.problem), isStop(p.problem)
 	r.QuietMs, r.Drained, r.Denied = p.forwarding.quietMs(now), p.forwarding.drained(now), now.Before(p.deniedUntil)
-	r.Exposed = p.forwarding.exposed(p.log.HighWatermark(), p.of.forwards)
+	r.Exposed = p.forwarding.exposed(p.log.HighWatermark())
 	r.History, r.Unverified = p.history, p.history.Doubts > p.history.Verified
 	if p.fetching && p.problem == nil && nowMs < p.throttledMs && nowMs > inMs(p.seen.ms, refreshInterval) {
 		r.Problem = fmt.Sprintf("a quota of the source holds it back for another %d s", 1+(p.throttledMs-nowMs)/1000)

@@ -56,9 +56,11 @@ func (l *link) gatherAfter(t *serial.Task, req *NodeRequest) *view {
 func (v *view) of(m *mirror, index int) progress {
 	p, ok := v.reports[reportKey{m.partitionID(index), m.Partitions[index].LeaderEpoch}]
 	if !ok {
-		p.MirrorPartition, p.QuietMs = unknownPartition(int32(index)), operations.Unknown
-		p.Exposed = new(forwarding).exposed(0, m.forwards)
-		p.Problem = "the mirror has no leader, or its leader has not reported"
+		p.MirrorPartition = unknownPartition(int32(index))
+		p.QuietMs, p.Exposed, p.Problem = operations.Unknown, operations.Unknown, "the mirror has no leader, or its leader has not reported"
+	}
+	if !m.hasForwarded {
+		p.Exposed = 0
 	}
 	return p
 }

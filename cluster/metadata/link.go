@@ -24,6 +24,8 @@ type Link struct {
 	SourceCluster string                  `json:"source_cluster"`
 	State         operations.LinkState    `json:"state"`
 	Settings      operations.LinkSettings `json:"settings"`
+	// Forwarded has all patterns that Settings.Forward has ever had.
+	Forwarded []string `json:"forwarded,omitempty"`
 }
 
 // Mirror is the note of a topic that a link copies or has copied. It stays when the link is deleted.

@@ -66,9 +66,11 @@ func (m *mirrorWait) Reached(token int32, err error) {
 	}
 }
 
-// stillCopies reports whether this broker leads a mirror that has not stopped. Without a lease, another may have promoted it.
+// stillCopies reports whether this broker leads a mirror that has not stopped. Another may have promoted it, unless this one
+// has a lease, or its followers stay with it while no controller runs.
 func (p *Partition) stillCopies(epoch int32) bool {
 	l := p.Leadership()
-	leads := l.IsLeader && l.LeaderEpoch == epoch && (l.Replicas == 1 || p.m.lease.Held())
+	followed := p.m.lease.Lapsed() && !p.deserted()
+	leads := l.IsLeader && l.LeaderEpoch == epoch && (l.Replicas == 1 || p.m.lease.Held() || followed)
 	return leads && l.Mirror.State == operations.Mirroring
 }

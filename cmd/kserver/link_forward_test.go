@@ -332,7 +332,8 @@ func TestForwardingNeedsWriteAndNoLoop(t *testing.T) {
 
 // member consumes orders in the group billing, and passes on the offsets that it reads.
 func member(t *testing.T, address string, options ...kgo.Opt) (_ *kgo.Client, offsets <-chan int64) {
-	cl := clientOf(t, address, append(options, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())...)
+	usual := []kgo.Opt{kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit()}
+	cl := clientOf(t, address, append(usual, options...)...)
 	read := make(chan int64, 100)
 	go func() {
 		for t.Context().Err() == nil {
@@ -410,27 +411,36 @@ func TestGroupFollows(t *testing.T) {
 	}
 }
 
-func TestAMemberOfAnotherTopicAdmitsNobody(t *testing.T) {
+func TestAMemberOfALocalTopicWaitsForAMirror(t *testing.T) {
 	t.Parallel()
-	source, address, _ := linkSource(t)
-	old, read := member(t, address)
-	expectOffsets(t, read, 0, 1, 2)
-	if err := old.CommitUncommittedOffsets(t.Context()); err != nil {
-		t.Fatal(err)
+	for name, options := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source, address, _ := linkSource(t)
+			old, read := member(t, address)
+			expectOffsets(t, read, 0, 1, 2)
+			if err := old.CommitUncommittedOffsets(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			target := startBroker(t)
+			u := userOf(t, target)
+			u.run(exitOK, words("link create prod --topics orders --source "+address)...)
+			u.run(exitOK, words("produce own -v x")...)
+			u.awaitOutput("orders", words("group describe billing")...)
+			moved, read := member(t, target, append(options, kgo.ConsumeTopics("own"))...)
+			expectOffsets(t, read, 0)
+			moved.AddConsumeTopics("orders")
+			u.awaitOutput("it still has members at the source", words("group describe billing")...)
+			old.Close()
+			source.run(exitOK, words("produce orders -v d")...)
+			testkit.Slow.Eventually(t, "the new record", func() error {
+				if len(read) == 0 || <-read != 3 { // a rejoin may repeat the local record
+					return errors.New("it was not read")
+				}
+				return nil
+			})
+		})
 	}
-	target := startBroker(t)
-	u := userOf(t, target)
-	u.run(exitOK, words("link create prod --topics orders --source "+address)...)
-	u.run(exitOK, words("produce own -v x")...)
-	if err := clientOf(t, target, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("own")).PollFetches(t.Context()).Err(); err != nil {
-		t.Fatal(err)
-	}
-	u.awaitOutput("orders", words("group describe billing")...)
-	_, read = member(t, target)
-	u.awaitOutput("it still has members at the source", words("group describe billing")...)
-	old.Close()
-	source.run(exitOK, words("produce orders -v d")...)
-	expectOffsets(t, read, 3)
 }
 
 // A second site's consumers start without the source, and those of its own topics whatever the source's do.

@@ -173,7 +173,7 @@ func TestSearchGetsFurtherInTheUsualPartition(t *testing.T) {
 		later = append(later, &kgo.Record{Topic: "t", Partition: i % 10, Timestamp: time.UnixMilli(int64(2 + i))})
 	}
 	r.produce(later...)
-	got, err := records.Search(t.Context(), r.client, records.Query{Topic: "t", Key: string(key), Limit: 9, Back: true, Most: 600})
+	got, err := records.Search(t.Context(), r.client, records.Query{Topic: "t", Key: string(key), Limit: 9, Back: true, Most: 400})
 	if err != nil || len(got.Records) != 1 || got.Whole || !got.UsualUntil.Before(got.Until) {
 		t.Errorf("%+v, %v", got, err)
 	}

@@ -76,7 +76,8 @@ func (s messageSearch) Summary() string {
 	}
 	found += ", searched until " + moment(s.Until)
 	if !s.UsualUntil.IsZero() {
-		found += ", and in the key's usual partition until " + moment(s.UsualUntil)
+		found += ". Only the key's usual partition was searched further, until " + moment(s.UsualUntil) +
+			"; another may have the key in between"
 	}
 	return found + "."
 }

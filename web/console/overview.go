@@ -49,6 +49,9 @@ func showOverview(v *visit) (any, error) {
 	requests.Go(func() { links = len(v.knownLinks(m)) })
 	requests.Go(func() { slow = v.cluster.Slowness(v.ctx, m, s) })
 	requests.Wait()
+	if _, s, err = v.status(); err != nil { // a silent broker may have delayed the requests
+		return nil, err
+	}
 	o := overview{status: s, Cluster: m.Cluster, Topics: len(m.Topics), Partitions: m.Partitions, Size: -1, Groups: -1, Metrics: metrics}
 	if noDisks == nil {
 		o.Size = 0

@@ -23,8 +23,8 @@ func handle11JoinGroup(b *Broker, r *Request) {
 	r.Async()
 	client := groupClient(r)
 	join := func() { b.Groups.JoinGroup(client, req, func(resp *kmsg.JoinGroupResponse) { r.Reply(resp) }) }
-	if topics, consumes := group.Subscription(req); consumes && req.MemberID == "" {
-		newMember{req.Group, topics, joinRefusal}.admit(b, r, join)
+	if topics, consumes := group.Subscription(req); consumes { // also a known member may have a new topic
+		subscriber{req.Group, topics, joinRefusal}.admit(b, r, join)
 	} else {
 		join()
 	}

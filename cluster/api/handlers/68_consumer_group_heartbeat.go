@@ -27,12 +27,14 @@ func handle68ConsumerGroupHeartbeat(b *Broker, r *Request) {
 		b.Groups.ConsumerGroupHeartbeat(client, req, func(resp *kmsg.ConsumerGroupHeartbeatResponse) { r.Reply(resp) })
 	}
 	switch {
-	case req.MemberEpoch != 0:
+	case req.MemberEpoch < 0:
 		heartbeat()
 	case req.SubscribedTopicRegex != nil && *req.SubscribedTopicRegex != "":
-		newMember{req.Group, nil, consumerRefusal}.admit(b, r, heartbeat)
+		subscriber{req.Group, nil, consumerRefusal}.admit(b, r, heartbeat)
+	case len(req.SubscribedTopicNames) > 0:
+		subscriber{req.Group, req.SubscribedTopicNames, consumerRefusal}.admit(b, r, heartbeat)
 	default:
-		newMember{req.Group, req.SubscribedTopicNames, consumerRefusal}.admit(b, r, heartbeat)
+		heartbeat()
 	}
 }
 

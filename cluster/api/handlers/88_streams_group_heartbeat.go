@@ -39,7 +39,7 @@ func handle88StreamsGroupHeartbeat(b *Broker, r *Request) {
 		b.Groups.StreamsGroupHeartbeat(client, req, func(resp *kmsg.StreamsGroupHeartbeatResponse) { r.Reply(resp) })
 	}
 	if req.MemberEpoch == 0 {
-		newMember{req.Group, nil, streamsRefusal}.admit(b, r, heartbeat)
+		subscriber{req.Group, nil, streamsRefusal}.admit(b, r, heartbeat)
 	} else {
 		heartbeat()
 	}

@@ -6,15 +6,15 @@ import (
 	"kserver/protocol"
 )
 
-// newMember is a consumer that wants to join a group. topics is its subscription, or empty if that is not known.
-type newMember struct {
+// subscriber is a consumer that joins a group, or may change its subscription. topics is its subscription, or empty if that is not known.
+type subscriber struct {
 	group  string
 	topics []string
 	refuse func(protocol.ErrorCode, *string) kmsg.Response
 }
 
 // admit calls join, unless a cluster link finds the group in use at its source. The request must be asynchronous.
-func (m newMember) admit(b *Broker, r *Request, join func()) {
+func (m subscriber) admit(b *Broker, r *Request, join func()) {
 	b.Links.Admit(m.group, m.topics, func(err *protocol.Error) {
 		if err != nil {
 			r.Reply(m.refuse(err.Code, new(err.Text())))
