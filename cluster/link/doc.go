@@ -34,12 +34,12 @@
 //  11. A batch is forwarded only while its mirror is current, is sent once, and is acknowledged when the mirror has committed it.
 //     One without a producer id waits only briefly for that, because its retry would be a duplicate; a failover counts these.
 //  12. A forwarded producer has an id that no other cluster gives out, so the source and the promoted topic both know its retries.
-//  13. A group gets its first member here only when it has none at the source, and its last offsets are copied. Only a group that
+//  13. A group begins to read mirrors only when it has no member at the source, and its last offsets are copied. Only a group that
 //     is in the middle of a move waits for a source that is lost.
 //
 // cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, holdup.go rule 5, topics.go, acls.go and leftovers.go rule 6,
 // omissions.go rule 7, schemas.go rule 8, commits.go rule 9, topic_settings.go rule 10, and forwarding.go
-// rules 11 to 13, which forwarder.go and members.go carry out.
+// rules 11 to 13, which forwarder.go and members.go carry out. reserved.go keeps local topics from taking the place of forwarded ones.
 //
 // # Promotion
 //

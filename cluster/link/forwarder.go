@@ -32,8 +32,9 @@ func notForwarded(why string) *protocol.Error {
 var (
 	errNotCurrent     = notForwarded("it lags, or does not copy")
 	errForwardMemory  = notForwarded("too many records wait for the source")
-	errForwardTimeout = protocol.Errorf(protocol.RequestTimedOut, "The mirror's source has not confirmed the records. It may have stored them.")
-	errOldProducerID  = protocol.Errorf(protocol.PolicyViolation,
+	errForwardTimeout = protocol.Errorf(protocol.RequestTimedOut,
+		"The mirror's source has not confirmed the records. It may have stored them.")
+	errOldProducerID = protocol.Errorf(protocol.PolicyViolation,
 		"The producer's id is older than the cluster link, so the source may have given it to another producer. Restart the producer.")
 )
 

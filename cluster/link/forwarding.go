@@ -80,7 +80,7 @@ func (f *forwarding) send() (floor int64) {
 func (f *forwarding) answered(floor int64, got offsetRange, now time.Time) {
 	at := slices.Index(f.unanswered, floor)
 	f.unanswered = slices.Delete(f.unanswered, at, at+1)
-	at, duplicate := slices.BinarySearchFunc(f.accepted, got.first, func(r offsetRange, first int64) int { return cmp.Compare(r.first, first) })
+	at, duplicate := slices.BinarySearchFunc(f.accepted, got, func(a, b offsetRange) int { return cmp.Compare(a.first, b.first) })
 	if !duplicate && got.next > f.counted {
 		f.accepted = slices.Insert(f.accepted, at, got)
 	}

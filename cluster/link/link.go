@@ -129,7 +129,7 @@ func (l *link) configure(to metadata.Link) {
 	}
 	l.Link, l.described = to, time.Time{}
 	l.selects, _ = newSelection(&to.Settings) // checkSettings has accepted them
-	l.ever.forward, _ = compile(to.Forwarded)
+	l.ever.forward, _ = compile(to.Forwarded) // and these, earlier
 	l.configured.Store(&configuration{to, l.selects})
 	l.rate.SetRate(float64(cmp.Or(to.Settings.Rate, math.MaxInt64)))
 }

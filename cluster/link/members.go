@@ -15,7 +15,7 @@ import (
 	"kserver/protocol/operations"
 )
 
-// The broker that coordinates a group here asks the source itself before the first member joins (rule 13). The offsets of the
+// The broker that coordinates a group here asks the source itself before a member reads a mirror (rule 13). The offsets of the
 // link's coordinator may be a minute old, and the group may have started again since.
 
 const (

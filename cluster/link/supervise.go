@@ -62,7 +62,9 @@ func (l *link) nextStep(v *view, m *mirror) (step metadata.MirrorStep, due bool)
 	for i := range m.Partitions {
 		p := v.of(m, i)
 		settled, currentMs = settled && p.Settled == m.State, min(currentMs, p.CurrentMs)
-		cuts = append(cuts, metadata.Cut{Offset: p.End, SourceEnd: p.SourceEnd, ContactMs: p.ContactMs, OpenTxns: int64(p.OpenTxns), Exposed: p.Exposed})
+		cuts = append(cuts, metadata.Cut{
+			Offset: p.End, SourceEnd: p.SourceEnd, ContactMs: p.ContactMs, OpenTxns: int64(p.OpenTxns), Exposed: p.Exposed,
+		})
 		if m.Failover {
 			cuts[i].Start = p.Start
 		}

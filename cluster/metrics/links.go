@@ -10,7 +10,8 @@ import (
 // links registers the metrics of cluster links. One broker, their coordinator, reports all but the counters.
 func (c *catalogue) links(src *Sources) {
 	bytes := c.counter("link_received_bytes_total", "Bytes of records that this broker has read from the source of a link.", "link")
-	forwarded := c.counter("link_forwarded_records_total", "Records that this broker has forwarded to the source of a mirror.", "link", "topic")
+	forwarded := c.counter("link_forwarded_records_total",
+		"Records that this broker has forwarded to the source of a mirror.", "link", "topic")
 	direct := c.counter("link_direct_records_total",
 		"Records that other producers have written to the source of a mirror that forwards, in the partitions that this broker leads.",
 		"link", "topic")

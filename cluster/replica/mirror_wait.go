@@ -14,7 +14,8 @@ import (
 // A wait that may end without the mirror looks for the lease this often.
 const leaseChecks, leaseCheckInterval = 100, 250 * time.Millisecond
 
-var errPastCut = protocol.Errorf(protocol.NotEnoughReplicasAfterAppend, "The mirror was promoted before it had the records from its source.")
+var errPastCut = protocol.Errorf(protocol.NotEnoughReplicasAfterAppend,
+	"The mirror was promoted before it had the records from its source.")
 
 // WaitMirrored calls w, perhaps at once, when the mirror has committed a batch to which its source has given the offsets in info.
 // If atMost is not 0, the source's word is enough after that time, as long as the mirror is sure to be still copying.

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -16,7 +17,9 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/cluster/metrics"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/testport"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
@@ -76,8 +79,9 @@ func (u user) awaitEndAbove(offset int64) (end int64) {
 func TestPromotionUnderLoad(t *testing.T) {
 	t.Parallel()
 	source, address, _ := linkSource(t)
-	target := startBroker(t)
-	u := userOf(t, target)
+	endpoint := "http://" + testport.Address(t)
+	u, _ := serveWith(t, "metrics.listeners", endpoint)
+	_, target, _ := strings.Cut(u.environ[0], "=")
 	u.run(exitOK, words("link create prod --topics .* --forward orders --source "+address)...)
 	u.awaitMirrored(6)
 	u.contains(exitFailed, "produce users -k k -v d", "read-only mirror")
@@ -86,6 +90,8 @@ func TestPromotionUnderLoad(t *testing.T) {
 	source.prints("3\td\n", words("consume orders --from 3 -e --columns offset,value")...)
 	u.awaitOutput(`"forwarded_records": 1,`, words("link status prod -o json")...)
 	u.contains(exitOK, "link status prod", "forward orders", "FORWARDED DIRECT", " ago 1 0 ")
+	expectHTTP(t, endpoint+metrics.Path, http.StatusOK, `kserver_link_forwarded_records_total{link="prod",topic="orders"} 1`)
+	expectHTTP(t, endpoint+metrics.Path, http.StatusOK, `kserver_link_direct_records_total{link="prod",topic="orders"} 0`)
 
 	stops := []func() map[int64]string{
 		keepWriting(t, clientOf(t, target, kgo.ProducerLinger(0)), "idempotent"),
@@ -284,7 +290,8 @@ func TestForwardedTopicsStayTheSources(t *testing.T) {
 	u.run(exitOK, words("link create prod --topics .* --forward orders.* --source "+address)...)
 	stop()
 	u.run(exitOK, words("topic delete orders")...)
-	req := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}, {Topic: new("own")}}}
+	topics := []kmsg.MetadataRequestTopic{{Topic: new("orders")}, {Topic: new("own")}}
+	req := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: topics}
 	if _, err := req.RequestWith(t.Context(), cl); err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +334,8 @@ func TestForwardingNeedsWriteAndNoLoop(t *testing.T) {
 	u.contains(exitFailed, "link delete prod --delete-mirrors", "move the producers back")
 
 	third := userOf(t, startBroker(t))
-	third.contains(exitFailed, "link create next --topics orders --forward .* --source "+middle, "topic orders: it is a mirror at the source too")
+	third.contains(exitFailed, "link create next --topics orders --forward .* --source "+middle,
+		"topic orders: it is a mirror at the source too")
 }
 
 // member consumes orders in the group billing, and passes on the offsets that it reads.

@@ -6,7 +6,10 @@ import { poll } from "./poll.js";
  * Returns what tells a node from its siblings. A row is known by the name in its first cell, so a focused link keeps its target.
  * @param {Node & {id?: string}} node
  */
-const identity = (node) => `${node.nodeName} ${node.id} ${node instanceof HTMLTableRowElement ? node.cells[0]?.firstChild?.textContent : ""}`;
+function identity(node) {
+	const name = node instanceof HTMLTableRowElement ? node.cells[0]?.firstChild?.textContent : "";
+	return `${node.nodeName} ${node.id} ${name}`;
+}
 
 /**
  * Makes a node equal to another, whose children it may take.
