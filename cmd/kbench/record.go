@@ -15,11 +15,11 @@ import (
 
 // recordOptions holds the options of kbench record.
 type recordOptions struct {
-	common   commonOptions // only those of the connection
-	out      string
-	topics   string
-	names    bool
-	maxBytes largeBytesFlag
+	common             commonOptions // only those of the connection
+	out                string
+	topics             string
+	names, singleBatch bool
+	maxBytes           largeBytesFlag
 }
 
 func newRecordCommand() *cobra.Command {
@@ -46,6 +46,7 @@ topics only with --names. It says what could not be seen, and what is assumed in
 	f.StringVar(&o.out, "out", "", "write the scenario to this `file` instead of printing it; the name must end in "+scenario.Extension)
 	f.StringVar(&o.topics, "topics", "", "record only the topics whose whole name matches this regular `expression`")
 	f.BoolVar(&o.names, "names", false, "write the names of the busiest topics into the file")
+	f.BoolVar(&o.singleBatch, "one-batch-per-request", false, "the producers send one partition in each request, as librdkafka does")
 	f.Var(&o.maxBytes, "max-bytes", "bytes of records to sample, in all")
 	return cmd
 }
@@ -58,7 +59,7 @@ func (o *recordOptions) run(cmd *cobra.Command) error {
 	c.rule(o.common.Duration >= time.Second && o.common.Duration <= unlimited, "--duration must be 1s to 24h")
 	c.rule(o.maxBytes >= 64<<10 && o.maxBytes <= 1<<30, "--max-bytes must be 64 KiB to 1 GiB")
 	options := record.Options{
-		Duration: o.common.Duration, Timeout: o.common.Timeout, MaxBytes: int64(o.maxBytes), Names: o.names,
+		Duration: o.common.Duration, Timeout: o.common.Timeout, MaxBytes: int64(o.maxBytes), Names: o.names, SingleBatch: o.singleBatch,
 		Progress: func(stage, of int) { fmt.Fprintf(cmd.ErrOrStderr(), "recorded %d %%\n", 100*stage/of) },
 	}
 	if o.topics != "" {

@@ -37,18 +37,30 @@ type front struct {
 	// beforeEnds is called before kbench gets end offsets, so that records are written during a recording, however slow the machine is.
 	beforeEnds  func(round int)
 	beforeFetch func() // may be nil
-	requests    map[kmsg.Key]int
-	fetched     int // the bytes of the records in the responses to Fetch
+	// onProduce, if set, is called before the nth Produce request is passed on. It decides what happens to the response.
+	onProduce func(n int) fate
+	requests  map[kmsg.Key]int
+	asked     int // the partitions of all Fetch requests
+	fetched   int // the bytes of the records in the responses to Fetch
 }
 
-func startFront(t *testing.T) *front {
+// fate is what a front does with a response.
+type fate int
+
+const (
+	passed fate = iota // after those that are held
+	withheld
+	lost // with the connection, and those that are held
+)
+
+func startFront(t *testing.T, settings ...string) *front {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { listener.Close() })
 	f := &front{address: listener.Addr().String(), beforeEnds: func(int) {}, requests: map[kmsg.Key]int{}}
-	broker := startForReplay(t, "advertised.listeners", "PLAINTEXT://"+f.address)
+	broker := startForReplay(t, append(settings, "advertised.listeners", "PLAINTEXT://"+f.address)...)
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			go f.serve(conn, broker)
@@ -64,14 +76,19 @@ func (f *front) serve(client net.Conn, address string) {
 		return
 	}
 	defer broker.Close()
+	var unsent []byte
 	for request := readFrame(client); request != nil; request = readFrame(client) {
 		if f.paused.Load() {
 			continue
 		}
 		const keyAt, clientIDAt = 4, 14
 		key, counted := kmsg.Key(binary.BigEndian.Uint16(request[keyAt:])), bytes.HasPrefix(request[clientIDAt:], []byte("kbench"))
+		fate := passed
 		if counted {
 			f.mu.Lock()
+			if key == kmsg.Produce && f.onProduce != nil {
+				fate = f.onProduce(f.requests[key])
+			}
 			if key == kmsg.ListOffsets {
 				f.beforeEnds(f.requests[key])
 			}
@@ -88,25 +105,34 @@ func (f *front) serve(client net.Conn, address string) {
 		response := readFrame(broker)
 		if counted && key == kmsg.Fetch {
 			f.mu.Lock()
-			f.fetched += recordBytes(request, response)
+			partitions, bytes := fetchedIn(request, response)
+			f.asked, f.fetched = f.asked+partitions, f.fetched+bytes
 			f.mu.Unlock()
 		}
-		if _, err := client.Write(response); err != nil || response == nil {
+		unsent = append(unsent, response...)
+		if fate == withheld {
+			continue
+		}
+		if fate == lost || response == nil {
 			return
 		}
+		if _, err := client.Write(unsent); err != nil {
+			return
+		}
+		unsent = nil
 	}
 }
 
-func recordBytes(request, response []byte) (n int) {
+func fetchedIn(request, response []byte) (partitions, bytes int) {
 	const versionAt, bodyAt = 6, 9
 	resp := kmsg.FetchResponse{Version: int16(binary.BigEndian.Uint16(request[versionAt:]))}
 	_ = resp.ReadFrom(response[min(bodyAt, len(response)):]) // the connection may have ended
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			n += len(p.RecordBatches)
+			partitions, bytes = partitions+1, bytes+len(p.RecordBatches)
 		}
 	}
-	return n
+	return partitions, bytes
 }
 
 // readFrame returns a frame with its size, or nil.
@@ -463,4 +489,82 @@ func TestRecordFollowsAPurgedTopic(t *testing.T) {
 		}
 	})
 	wantFile(t, file, "size=10000")
+}
+
+func TestRecordOneBatchPerRequest(t *testing.T) {
+	t.Parallel()
+	const partitions = 8
+	f := startFront(t)
+	if _, err := adminOf(t, f.address).CreateTopic(t.Context(), partitions, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	produce := func(int) {
+		var records []*kgo.Record
+		for i, now := 0, time.Now(); i < 5*partitions; i++ {
+			records = append(records, &kgo.Record{Topic: "t", Partition: int32(i % partitions), Key: fmt.Append(nil, i), Timestamp: now})
+		}
+		f.produce(t, records...)
+	}
+	for _, one := range []bool{false, true} {
+		out, err := execute(t, f.record(produce, fmt.Sprint("--one-batch-per-request=", one))...)
+		if err != nil || strings.Contains(out, " request=") == one || !strings.Contains(out, "--one-batch-per-request") {
+			t.Errorf("%t: %v\n%s", one, err, out)
+		}
+	}
+}
+
+// Each round has more records than its share of the budget, and the last but one also has a burst of larger ones.
+func TestRecordSamplesALateBurst(t *testing.T) {
+	t.Parallel()
+	f := startFront(t)
+	if _, err := adminOf(t, f.address).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	producer := f.client(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(8000), kgo.DefaultProduceTopic("t"))
+	produce := func(n, size int) {
+		var records []*kgo.Record
+		for range n {
+			records = append(records, &kgo.Record{Value: make([]byte, size)})
+		}
+		if err := producer.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+			t.Error(err)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "recorded.scenario")
+	out, err := execute(t, f.record(func(round int) {
+		produce(100, 1000)
+		if round == 4 {
+			produce(500, 5000)
+		}
+	}, "--out", file, "--max-bytes", "256KiB")...)
+	s, readErr := scenario.Read(file)
+	if err != nil || readErr != nil {
+		t.Fatal(err, readErr, out)
+	}
+	if size := s.Traffic[0].Producers[0].Size.Mean(); size < 2550 || size > 3450 {
+		t.Errorf("values of %.0f bytes, want about 3000:\n%s", size, s.Text)
+	}
+}
+
+// A slow machine has fewer polls, which only lowers the count.
+func TestRecordSparesQuietPartitions(t *testing.T) {
+	t.Parallel()
+	const partitions = 200
+	f := startFront(t)
+	if _, err := adminOf(t, f.address).CreateTopic(t.Context(), partitions, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	file := f.recorded(t, func(round int) {
+		var records []*kgo.Record
+		for i := int32(0); round == 1 && i < partitions; i++ {
+			records = append(records, &kgo.Record{Topic: "t", Partition: i, Value: make([]byte, 222)})
+		}
+		f.produce(t, records...)
+	})
+	wantFile(t, file, "size=222")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.asked > 3*partitions {
+		t.Errorf("%d partitions in %d fetches", f.asked, f.requests[kmsg.Fetch])
+	}
 }

@@ -17,15 +17,22 @@ type moment struct {
 	of *tally
 	// ms is the time of the batch's last record, and spanMs how much earlier its first one is.
 	ms, spanMs int64
+	dataMs     int64 // of a marker, the time of the last batch that it ends; 0 if that is unknown
 	epoch      int16
 	from       *cursor
 }
 
 // add notes a batch of a tally, or a marker that ends records of it.
-func (m moments) add(of *tally, b recordbatch.Batch, from *cursor) {
+func (m moments) add(of *tally, b recordbatch.Batch, dataMs int64, from *cursor) {
 	if id := b.ProducerID(); id >= 0 {
-		m[id] = append(m[id], moment{of, b.MaxTimestamp(), max(0, b.MaxTimestamp()-b.BaseTimestamp()), b.ProducerEpoch(), from})
+		m[id] = append(m[id], moment{of, b.MaxTimestamp(), max(0, b.MaxTimestamp()-b.BaseTimestamp()), dataMs, b.ProducerEpoch(), from})
 	}
+}
+
+// follows reports whether a marker ends a later transaction than first does: its batch is newer, and was written after first, or just
+// before it. A client begins its next transaction while the markers are under way.
+func (m moment) follows(first moment) bool {
+	return first.dataMs > 0 && m.dataMs > first.dataMs && max(m.dataMs-first.ms, first.ms-m.dataMs) < m.ms-first.ms
 }
 
 // company counts batches that a producer has written together, to different partitions of any topics. Each batch adds its share of
@@ -57,7 +64,7 @@ func (m moments) count(withinMs int64, unseen float64, in func(*tally) *company)
 		for whole := true; whole && len(own) > 0; { // after the end of a sample that was cut short, companions would be missing
 			first, seen := own[0], map[*cursor]bool{}
 			for _, next := range own {
-				if next.epoch != first.epoch || next.ms-first.ms-lingerMs > withinMs || seen[next.from] {
+				if next.epoch != first.epoch || next.ms-first.ms-lingerMs > withinMs || seen[next.from] || next.follows(first) {
 					break
 				}
 				seen[next.from] = true
@@ -99,8 +106,10 @@ func batchesAtOnce(keysPerBatch float64, shares []float64) float64 {
 	return max(1, batches(records))
 }
 
-// estimateBursts fits two rates to the offsets that some rounds have got: the highest, and that between the bursts. It returns nil if
-// no round is well above the mean, by more records than chance explains.
+// isBurst reports whether the offsets of a round are well above the mean, by more than chance explains.
+func isBurst(grown, mean float64) bool { return grown > 1.5*mean+50 }
+
+// estimateBursts fits two rates to the offsets of some rounds: the highest, and that between the bursts. Without any it returns nil.
 func estimateBursts(grown, seconds []float64) (rates traffic.Distribution, period float64) {
 	var all, elapsed, inBursts, burstTime, peak, bursts float64
 	for i, n := range grown {
@@ -108,8 +117,7 @@ func estimateBursts(grown, seconds []float64) (rates traffic.Distribution, perio
 	}
 	wasHigh := false
 	for i, n := range grown {
-		usual := all / elapsed * seconds[i]
-		high := n > 1.5*usual+50
+		high := isBurst(n, all/elapsed*seconds[i])
 		if high {
 			inBursts, burstTime, peak = inBursts+n, burstTime+seconds[i], max(peak, n/seconds[i])
 		}

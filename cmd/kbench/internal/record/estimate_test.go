@@ -44,6 +44,9 @@ func TestCountTransactions(t *testing.T) {
 	of := &topic{partitions: []partition{cut: {end: 1}}}
 	cursors := []*cursor{{topic: of}, {topic: of, index: 1}, {topic: of, index: 2}, {topic: of, index: cut}}
 	at := func(ms int64, partition int) moment { return moment{ms: ms, from: cursors[partition]} }
+	ending := func(dataMs, ms int64, partition int) moment {
+		return moment{ms: ms, dataMs: dataMs, from: cursors[partition]}
+	}
 	for name, tt := range map[string]struct {
 		markers moments
 		want    float64
@@ -51,6 +54,9 @@ func TestCountTransactions(t *testing.T) {
 		"one in three partitions":    {moments{1: {at(5, 0), at(0, 1), at(9, 2)}}, 1},
 		"two, far apart":             {moments{1: {at(0, 0), at(500, 1)}}, 2},
 		"two in quick succession":    {moments{1: {at(0, 0), at(4, 0), at(1, 1)}}, 2},
+		"three fast ones":            {moments{1: {ending(100, 108, 0), ending(107, 116, 1), ending(117, 124, 2)}}, 3},
+		"one with several batches":   {moments{1: {ending(100, 108, 0), ending(102, 109, 1), ending(104, 110, 2)}}, 1},
+		"a client's clock is ahead":  {moments{1: {ending(200, 108, 0), ending(202, 109, 1)}}, 1},
 		"two epochs":                 {moments{1: {at(0, 0), {ms: 1, from: cursors[1], epoch: 1}}}, 2},
 		"two producers":              {moments{1: {at(0, 0)}, 2: {at(0, 1)}}, 2},
 		"a sample that is cut short": {moments{1: {at(0, 0), at(1, cut), at(500, 0), at(900, 0)}}, 2},

@@ -63,14 +63,14 @@ func (r *recorder) readGroups(ctx context.Context, before commits) {
 	groups, after := r.readMembers(ctx), r.readCommits(ctx)
 	for name, offsets := range after {
 		g := cmp.Or(groups[name], &group{topics: map[*topic]bool{}})
-		var read, written float64
+		var read, written, settled float64
 		for t, sum := range offsets {
 			earlier, known := before[name][t]
 			if known && (g.topics[t] || sum != earlier) {
-				g.topics[t], read, written = true, read+float64(sum-earlier), written+float64(t.total())
+				g.topics[t], read, written, settled = true, read+float64(sum-earlier), written+float64(t.total()), settled+r.settled(t)
 			}
 		}
-		g.Percent = r.percentRead(read, written)
+		g.Percent = percentRead(read, written, settled)
 		if read <= 0 && slices.ContainsFunc(slices.Collect(maps.Keys(g.topics)), func(t *topic) bool { return t.total() > 0 }) {
 			r.unmoved++
 		}
@@ -88,10 +88,22 @@ func (r *recorder) readGroups(ctx context.Context, before commits) {
 	}
 }
 
+// settled counts the offsets that a topic has got before the last commitSlack. A group that keeps up has committed those.
+func (r *recorder) settled(t *topic) (n float64) {
+	left := r.elapsed.Seconds()
+	for i, grown := range t.grown {
+		left -= r.seconds[i]
+		if left >= commitSlack.Seconds() {
+			n += grown
+		}
+	}
+	return n
+}
+
 // percentRead returns the share of its records that a group has read, or 100 if its commits do not show a growing lag.
-func (r *recorder) percentRead(read, written float64) float64 {
-	if share := read / written; share > 0 && share < 0.9 && (1-share)*r.elapsed.Seconds() > commitSlack.Seconds() {
-		return math.Ceil(100 * share)
+func percentRead(read, written, settled float64) float64 {
+	if read > 0 && read < 0.9*settled {
+		return math.Ceil(100 * read / written)
 	}
 	return 100
 }

@@ -33,7 +33,7 @@ import (
 const (
 	// A round takes roundTime, or longer if there are more than partitionsInRound, whose ends it lists.
 	roundTime, partitionsInRound = time.Second, 2000
-	// The recording has so many stages, and at most maxRounds. Each stage adds its share to the budget of the sample.
+	// The recording has so many stages, and at most maxRounds.
 	stages, maxRounds = 5, 1000
 	// minSampleTime is how long a round may sample past its end.
 	minSampleTime = 2 * time.Second
@@ -49,7 +49,9 @@ type Options struct {
 	MaxBytes int64
 	Topics   *regexp.Regexp // nil selects all
 	Names    bool           // the file may have the names of topics
-	Progress func(stage, of int)
+	// SingleBatch says that each request of the producers has one batch.
+	SingleBatch bool
+	Progress    func(stage, of int)
 }
 
 // topic is what is known of a topic.
@@ -65,9 +67,12 @@ type topic struct {
 	// offsets is the weight of all sampled batches, markers included, and bytes what they took of those that are allowed so far.
 	offsets        float64
 	bytes, allowed int64
-	denied         bool // reading it is not allowed
-	recreated      bool // it was deleted and created again meanwhile
-	readers        []*group
+	// The rounds with a burst have their own sample, until joinBursts. They have got burstTotal, of which it stands for burstOffsets.
+	burstTotal, burstOffsets float64
+	inBurst                  bool // in the last round
+	denied                   bool // reading it is not allowed
+	recreated                bool // it was deleted and created again meanwhile
+	readers                  []*group
 }
 
 // partition holds the progress of a partition. Its end is -1 while it is unknown.
@@ -133,8 +138,7 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 	began := pace.At(r.began)
 	var failure error // of the last round that has failed
 	for round := range r.rounds {
-		stage := 1 + round*stages/r.rounds
-		err := r.round(ctx, stage, began+int64(o.Duration)*int64(round+1)/int64(r.rounds))
+		err := r.round(ctx, round, began+int64(o.Duration)*int64(round+1)/int64(r.rounds))
 		if ctx.Err() != nil {
 			return "", ctx.Err()
 		} else if err != nil {
@@ -142,7 +146,7 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 		}
 		if (round+1)%(r.rounds/stages) == 0 {
 			r.endStage()
-			o.Progress(stage, stages)
+			o.Progress((round+1)*stages/r.rounds, stages)
 		}
 	}
 	if r.missed == r.rounds {
@@ -157,12 +161,14 @@ func Run(ctx context.Context, client *kgo.Client, o Options) (string, error) {
 }
 
 // round samples until a time, and then counts what the partitions have got.
-func (r *recorder) round(ctx context.Context, stage int, until int64) error {
+func (r *recorder) round(ctx context.Context, round int, until int64) error {
 	sampling, cancel := context.WithDeadline(ctx, pace.Wall(max(until, pace.Now())).Add(minSampleTime)) // it also ends a wait for a quota
 	defer cancel()
-	cursors := r.choose(stage, false)
+	cursors := r.choose(round, false)
+	first := min(len(cursors), alwaysPolled)
+	busy := slices.DeleteFunc(slices.Clone(cursors[first:]), func(c *cursor) bool { return c.partition().grown < quietOffsets })
 	for more := true; more; {
-		r.poll(sampling, cursors)
+		r.poll(sampling, slices.Concat(cursors[:first], busy))
 		more = pace.SleepUntil(ctx, min(until, pace.Now()+int64(pollInterval))) == nil && pace.Now() < until
 	}
 	if err := r.readEnds(ctx); err != nil {
@@ -171,13 +177,19 @@ func (r *recorder) round(ctx context.Context, stage int, until int64) error {
 	elapsed := time.Since(r.began)
 	r.seconds, r.elapsed = append(r.seconds, (elapsed-r.elapsed).Seconds()), elapsed
 	for _, t := range r.topics {
-		t.grown = append(t.grown, make([]float64, len(r.seconds)-len(t.grown))...)
+		grown := 0.0
 		for _, p := range t.partitions {
-			t.grown[len(t.grown)-1] += float64(p.grown)
+			grown += float64(p.grown)
+		}
+		t.grown = append(append(t.grown, make([]float64, len(r.seconds)-1-len(t.grown))...), grown)
+		t.inBurst = isBurst(grown, float64(t.total())/float64(len(r.seconds)))
+		if t.inBurst {
+			t.burstTotal += grown
 		}
 	}
-	cursors = append(cursors, r.choose(stage, true)...)
+	cursors = append(cursors, r.choose(round, true)...)
 	r.catchUp(ctx, cursors)
+	r.sampleBursts(ctx, cursors)
 	r.tally(cursors)
 	return nil
 }

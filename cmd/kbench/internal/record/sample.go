@@ -20,8 +20,13 @@ const (
 	maxCursors = 1024
 	// pollInterval is the pause between fetches. A fetch that waits for records would cost the broker more.
 	pollInterval = 50 * time.Millisecond
+	// A partition with fewer than quietOffsets in a round is read only at the end of the next, unless it is among the first
+	// alwaysPolled, whose topics need a sample most. Their records may be deleted by then.
+	quietOffsets, alwaysPolled = 20, 16
 	// A fetch asks for minFetchBytes to maxFetchBytes of each partition.
 	minFetchBytes, maxFetchBytes = 64 << 10, 1 << 20
+	// Each round adds its share to the budget of the sample, but one part in reservePart is kept for bursts.
+	reservePart = 4
 	// maxKeys limits the distinct keys that are counted, in all topics together.
 	maxKeys = 1 << 20
 	// maxPlainBytes limits what a batch may decompress to.
@@ -31,6 +36,7 @@ const (
 // sampler holds what all samples share.
 type sampler struct {
 	bytes, allowed    int64 // so far
+	reserved          int64 // those of bytes that the reserve has paid for
 	seed              maphash.Seed
 	keysLeft          int
 	unreadable        int // batches
@@ -47,6 +53,7 @@ type cursor struct {
 	size    int32 // of a fetch
 	failed  bool
 	batches []recordbatch.Batch
+	early   int // batches that the sample of a burst replaces, if it gets any
 }
 
 func (c *cursor) partition() *partition { return &c.partitions[c.index] }
@@ -55,12 +62,12 @@ func (c *cursor) behind() bool { return c.next < c.partition().end }
 
 // choose returns cursors at the ends of the partitions that have got records, or with fresh, at the beginning of the last round for those
 // that had none before. Half of the budget is shared equally among their topics, and half by their rates.
-func (r *recorder) choose(stage int, fresh bool) (cursors []*cursor) {
+func (r *recorder) choose(round int, fresh bool) (cursors []*cursor) {
 	active, sum := slices.DeleteFunc(slices.Clone(r.topics), func(t *topic) bool { return t.total() == 0 || t.denied }), 0.0
 	for _, t := range active {
 		sum += float64(t.total())
 	}
-	r.allowed = r.MaxBytes * int64(stage) / stages
+	r.allowed = min(r.MaxBytes, r.reserved+(r.MaxBytes-r.MaxBytes/reservePart)*int64(round+1)/int64(r.rounds))
 	for _, t := range active {
 		total := float64(t.total())
 		t.allowed = 1 + int64(float64(r.allowed)*(1/float64(len(active))+total/sum)/2)
@@ -70,7 +77,7 @@ func (r *recorder) choose(stage int, fresh bool) (cursors []*cursor) {
 			if fresh {
 				c.next -= p.grown
 			}
-			if size > 0 && (!fresh || p.grown == p.total) {
+			if p.total > 0 && (!fresh || p.grown == p.total) {
 				cursors = append(cursors, c)
 			}
 		}
@@ -91,6 +98,22 @@ func (r *recorder) catchUp(ctx context.Context, cursors []*cursor) {
 		before = r.bytes
 		r.poll(ctx, slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return !c.behind() }))
 	}
+}
+
+// sampleBursts gives half of what is left of the reserve to the topics that have had a burst in this round. The usual sample has the
+// first records of the round, which may be from before the burst, so this one begins in the middle.
+func (r *recorder) sampleBursts(ctx context.Context, cursors []*cursor) {
+	cursors = slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return !c.inBurst })
+	for _, c := range cursors {
+		c.size, c.allowed = maxFetchBytes, r.MaxBytes
+		if middle := c.partition().end - (c.partition().grown+1)/2; c.next < middle {
+			c.next, c.early = middle, len(c.batches)
+		}
+	}
+	before := r.bytes
+	r.allowed = min(r.MaxBytes, before+(r.MaxBytes/reservePart-r.reserved)/2)
+	r.catchUp(ctx, cursors)
+	r.reserved += r.bytes - before
 }
 
 // poll sends one fetch to each leader.
@@ -174,32 +197,40 @@ func (r *recorder) tally(cursors []*cursor) {
 func (r *recorder) tallyBatches(c *cursor, markers, written moments) bool {
 	p, covered := c.partition(), 0.0
 	batches := slices.DeleteFunc(c.batches, func(b recordbatch.Batch) bool { return b.BaseOffset() >= p.end })
+	if len(batches) > c.early {
+		batches = batches[c.early:]
+	}
 	for _, batch := range batches {
 		covered += float64(batch.Count())
 	}
 	if covered <= 0 || p.grown == 0 {
 		return false
 	}
-	weight := float64(p.grown) / covered
-	p.sampled, c.offsets = true, c.offsets+float64(p.grown)
+	weight, dataMs := float64(p.grown)/covered, map[int64]int64{}
+	p.sampled = true
+	if c.inBurst {
+		c.burstOffsets += float64(p.grown)
+	} else {
+		c.offsets += float64(p.grown)
+	}
 	for _, batch := range batches {
 		if batch.IsControl() {
 			if counted := c.open[batch.ProducerID()]; counted != nil {
 				counted.markers += weight
-				markers.add(counted, batch, c)
+				markers.add(counted, batch, dataMs[batch.ProducerID()], c)
 			}
 			continue
 		}
-		class := classOf(batch)
+		class := class{batch.Codec(), batch.ProducerID() >= 0, batch.IsTransactional(), c.inBurst}
 		counted := cmp.Or(c.tallies[class], newTally())
 		if counted.add(&r.sampler, batch, weight) != nil {
 			r.unreadable++
 			continue
 		}
 		c.tallies[class] = counted
-		written.add(counted, batch, c)
+		written.add(counted, batch, 0, c)
 		if class.transactional {
-			c.open[batch.ProducerID()] = counted
+			c.open[batch.ProducerID()], dataMs[batch.ProducerID()] = counted, batch.MaxTimestamp()
 		}
 	}
 	return true

@@ -71,12 +71,29 @@ func (r *recorder) assumeSamples() {
 	}
 }
 
+// joinBursts adds the sample of the bursts to the other one, so that each stands for the offsets of its own rounds.
+func (t *topic) joinBursts() {
+	weight := 1.0
+	if t.offsets > 0 && t.burstOffsets > 0 {
+		weight = t.burstTotal / t.burstOffsets * t.offsets / (float64(t.total()) - t.burstTotal)
+	}
+	t.offsets += weight * t.burstOffsets
+	for c, counted := range t.tallies {
+		if c.burst {
+			delete(t.tallies, c)
+			c.burst = false
+			t.tallies[c] = cmp.Or(t.tallies[c], newTally())
+			t.tallies[c].merge(counted, weight)
+		}
+	}
+}
+
 // joinUncompressed adds uncompressed batches to the compressed ones of the same producers. Clients send whichever is smaller.
 func (t *topic) joinUncompressed() {
 	for c, compressed := range t.tallies {
-		none := class{recordbatch.CodecNone, c.idempotent, c.transactional}
+		none := class{recordbatch.CodecNone, c.idempotent, c.transactional, false}
 		if plain := t.tallies[none]; c != none && plain != nil && compressed.sharesProducers(plain) {
-			compressed.merge(plain)
+			compressed.merge(plain, 1)
 			delete(t.tallies, none)
 		}
 	}
@@ -198,10 +215,7 @@ type merged struct {
 }
 
 func (m *merged) add(t *topic, counted *tally) {
-	m.sums.add(counted.sums, t.scale())
-	m.sizes.merge(counted.sizes, t.scale())
-	m.batchSizes.merge(counted.batchSizes, t.scale())
-	maps.Copy(m.producers, counted.producers)
+	m.merge(counted, t.scale())
 	atOnce := 1.0
 	if len(counted.keys) > 0 {
 		var shares []float64
@@ -275,11 +289,14 @@ func (r *recorder) describeClients() {
 	for i, lines := range clients {
 		sum, atOnce := newTally(), 0.0
 		for _, m := range lines {
-			sum.merge(m.tally)
+			sum.merge(m.tally, 1)
 			atOnce += m.atOnce
 		}
 		// Batches without an id have no company. Their usual client is librdkafka, which sends one batch in a request.
 		request := min(atOnce, sum.inRequest.size())
+		if r.SingleBatch {
+			request = 1
+		}
 		count := cmp.Or(len(sum.producers), int(math.Ceil(sum.batches/r.elapsed.Seconds()/requestsPerProducer)))
 		// Without a marker in the sample, a transaction is at least as long as a stage.
 		commits := cmp.Or(sum.markers/sum.inTransaction.size(), float64(stages*count))
@@ -298,6 +315,7 @@ func (r *recorder) describeClients() {
 // file returns the scenario.
 func (r *recorder) file() (string, error) {
 	for _, t := range r.topics {
+		t.joinBursts()
 		t.joinUncompressed()
 	}
 	notes := r.notes()
@@ -375,9 +393,13 @@ func (r *recorder) notes() []string {
 		count(&inStore, t.config[tiered] != "")
 		count(&recompressed, t.config["compression.type"] != "")
 	}
+	requests := "they are estimated from keys and times. For librdkafka, record with --one-batch-per-request."
+	if r.SingleBatch {
+		requests = "one is assumed, as --one-batch-per-request says."
+	}
 	notes := []string{
 		"Not seen: acks; all is assumed. Transactions are counted by the times of their markers.",
-		"Not seen: the batches of a request; they are estimated from keys and times. For librdkafka, request=1 is right.",
+		"Not seen: the batches of a request; " + requests,
 		"Not seen: consumers without a group, and topics or groups that the user may not describe.",
 		"Not seen: the settings of consumers, and offsets that transactions commit; the groups of a replay commit every second.",
 		fmt.Sprintf("Not seen: peaks that are shorter than %.2g s.", r.elapsed.Seconds()/float64(max(1, len(r.seconds)))),

@@ -68,10 +68,14 @@ func TestBursts(t *testing.T) {
 }
 
 func TestAGroupThatFallsBehind(t *testing.T) {
-	r := &recorder{elapsed: time.Minute}
-	for read, want := range map[float64]float64{400: 40, 920: 100, 1100: 100, 0: 100} {
-		if got := r.percentRead(read, 1000); got != want {
-			t.Errorf("%v of 1000 records: %v %%", read, got)
+	r := &recorder{elapsed: 25 * time.Second, seconds: slices.Repeat([]float64{1}, 25)}
+	steady, bursts := &topic{grown: slices.Repeat([]float64{40}, 25)}, &topic{grown: []float64{8: 500, 23: 500, 24: 0}}
+	for _, tt := range []struct {
+		of         *topic
+		read, want float64
+	}{{steady, 400, 40}, {steady, 800, 100}, {steady, 1100, 100}, {steady, 0, 100}, {bursts, 500, 100}, {bursts, 300, 30}} {
+		if got := percentRead(tt.read, 1000, r.settled(tt.of)); got != tt.want {
+			t.Errorf("%v of %v: %v %%", tt.read, tt.of.grown, got)
 		}
 	}
 }

@@ -15,10 +15,7 @@ import (
 type class struct {
 	codec                     recordbatch.Codec
 	idempotent, transactional bool
-}
-
-func classOf(b recordbatch.Batch) class {
-	return class{b.Codec(), b.ProducerID() >= 0, b.IsTransactional()}
+	burst                     bool // see joinBursts
 }
 
 // sums holds what adds up over batches and over topics. Each batch counts with the weight of its sample.
@@ -119,10 +116,10 @@ func (t *tally) sharesProducers(other *tally) bool {
 	return 2*shared > len(other.producers)
 }
 
-func (t *tally) merge(other *tally) {
-	t.sums.add(other.sums, 1)
-	t.sizes.merge(other.sizes, 1)
-	t.batchSizes.merge(other.batchSizes, 1)
+func (t *tally) merge(other *tally, weight float64) {
+	t.sums.add(other.sums, weight)
+	t.sizes.merge(other.sizes, weight)
+	t.batchSizes.merge(other.batchSizes, weight)
 	maps.Copy(t.producers, other.producers)
 	for hash, n := range other.keys {
 		t.keys[hash] += n
