@@ -112,11 +112,18 @@ func (t *Topics) When(steady float64) float64 {
 	return t.Period * periods
 }
 
-// WholePeriods lengthens a duration until it holds whole periods of all bursts, within a tenth, so that it has the mean rates.
+// WholePeriods lengthens a duration until it holds whole periods of all bursts, within a tenth, so that it has the mean rates. It
+// leaves out sets that are a small share of the records and of the bytes even with the whole of their last burst.
 func (all Traffic) WholePeriods(d time.Duration) time.Duration {
+	const rounding, smallShare = 1e-6, 0.05
+	sum, ignored := all.Totals(), 0.0
 	for _, t := range all {
-		const rounding = 1e-6
-		if periods := d.Seconds() / t.Period; t.Period > 0 && math.Ceil(periods-rounding) > 1.1*periods {
+		periods, own := d.Seconds()/t.Period, Traffic{t}.Totals()
+		if t.Period == 0 || math.Ceil(periods-rounding) <= 1.1*periods {
+			continue
+		}
+		ignored += max(own.Rate/sum.Rate, own.Bytes/max(sum.Bytes, rounding)) * math.Ceil(periods) / periods
+		if ignored > smallShare {
 			return all.WholePeriods(time.Duration(math.Ceil(periods) * t.Period * float64(time.Second)))
 		}
 	}

@@ -206,7 +206,17 @@ func TestBurstsKeepTheMeanRate(t *testing.T) {
 }
 
 func TestWholePeriods(t *testing.T) {
-	if got := (Traffic{{}, {Period: 30}, {Period: 20}}).WholePeriods(10 * time.Second); got != time.Minute {
+	line := func(period, rate, size float64) *Topics {
+		return &Topics{Period: period, Producers: []*Producers{{Rate: rate, Size: Constant(size)}}}
+	}
+	for small, want := range map[*Topics]time.Duration{
+		line(60, 1, 1): 10 * time.Second, line(60, 1, 100_000): time.Minute, line(600, 1, 1): 10 * time.Minute,
+	} {
+		if got := (Traffic{line(0, 220, 1000), small}).WholePeriods(10 * time.Second); got != want {
+			t.Errorf("%v, want %v", got, want)
+		}
+	}
+	if got := (Traffic{line(0, 100, 100), line(30, 100, 100), line(20, 100, 100)}).WholePeriods(10 * time.Second); got != time.Minute {
 		t.Error(got)
 	}
 }
