@@ -103,9 +103,8 @@ func runCompact(cmd *cobra.Command, common *commonOptions, o *compactOptions) er
 
 // fill produces the records and rolls their segment. The result has no times yet.
 func (o *compactOptions) fill(ctx context.Context, common *commonOptions) (*report.Compaction, error) {
-	client, err := kgo.NewClient(append(common.via.Options(), kgo.SeedBrokers(common.Bootstrap...), kgo.ClientID(common.ClientID),
-		kgo.DefaultProduceTopic(common.Topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(compactBatchBytes),
-		kgo.DisableClientMetrics())...)
+	client, err := common.via.NewClient(common.Bootstrap, common.ClientID,
+		kgo.DefaultProduceTopic(common.Topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(compactBatchBytes))
 	if err != nil {
 		return nil, err
 	}

@@ -60,8 +60,7 @@ func (s *session) prepareProducers(template *load.ProduceOptions) (f fleet, _ er
 	}
 	t := s.target
 	if template.Acks == 0 {
-		before, err := t.records(s.ctx)
-		if s.unacknowledged = &before; err != nil {
+		if err := s.expectStored(t.topics, func() int64 { return s.produced.Counts().AllRecords }); err != nil {
 			return f, err
 		}
 	}

@@ -42,6 +42,9 @@ func (s *session) judge(err error) error {
 	if seen.ConnectError != nil {
 		r.Warn("connection failed: %v", seen.ConnectError)
 	}
+	if seen.Repeated != nil {
+		r.Warn("batches sent again: %v", seen.Repeated)
+	}
 	r.WarnOfOwnLimits()
 	if err == nil {
 		err = s.failure()
@@ -130,21 +133,28 @@ func (s *session) overload(c load.Counts, what string) error {
 	return fmt.Errorf("%w: %s, after %s without a response", errStalled, what, report.Duration(silence))
 }
 
-// checkStored fails if the topics lack the records of producers that get no responses.
-func (s *session) checkStored(ctx context.Context) (err error) {
-	sent, stored := s.produced.Counts().AllRecords, int64(0)
-	arrived := await(ctx, pace.Now()+int64(s.o.Timeout), func() bool {
-		stored, err = s.target.records(ctx)
-		stored -= *s.unacknowledged
-		return err != nil || float64(stored) >= heldShare*float64(sent)
-	})
-	if arrived && !s.o.Temporary {
-		s.result.Warn("acks=0: the figures count what was sent; if other producers write to this topic, rejected records go unnoticed")
+// expectStored makes the run fail if these topics, whose producers get no responses, lack the records that count has counted by its end.
+func (s *session) expectStored(topics []string, count func() int64) error {
+	before, err := s.target.records(s.ctx, topics)
+	s.checkStored = func(ctx context.Context) (err error) {
+		sent, stored, began := count(), int64(0), time.Now()
+		arrived := await(ctx, pace.Now()+int64(s.o.Timeout), func() bool {
+			stored, err = s.target.records(ctx, topics)
+			stored -= before
+			return err != nil || float64(stored) >= heldShare*float64(sent)
+		})
+		if late := time.Since(began); arrived && late > stallTime {
+			s.result.Warn("rate missed: the records that were sent with acks=0 took another %s to reach the topic", report.Duration(late))
+		}
+		if arrived && !s.o.Temporary {
+			s.result.Warn("acks=0: the figures count what was sent; if other producers write to this topic, rejected records go unnoticed")
+		}
+		if arrived || ctx.Err() != nil {
+			return err
+		}
+		return fmt.Errorf("only %d of the %d records that were sent with acks=0 have reached the topic; acks=1 shows why", stored, sent)
 	}
-	if arrived || ctx.Err() != nil {
-		return err
-	}
-	return fmt.Errorf("only %d of the %d records that were sent with acks=0 have reached the topic; --acks 1 shows why", stored, sent)
+	return err
 }
 
 // commonest returns the text of the most frequent error that a broker or the client has reported.

@@ -245,7 +245,7 @@ func (o *commonOptions) validate(c *check) {
 
 // build validates the options, and makes them the producers of the workload. If stamp is set, records must carry stamps.
 func (o *produceOptions) build(c *check, common *commonOptions, stamp bool) {
-	acks, ok := map[string]int16{"all": -1, "-1": -1, "1": 1, "0": 0}[o.acks]
+	acks, ok := load.Acks[o.acks]
 	c.rule(ok, "--acks must be all, 1 or 0")
 	codec, err := wire.ParseCodec(o.codec)
 	c.rule(err == nil, "--codec: %v", err)

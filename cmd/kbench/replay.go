@@ -132,8 +132,12 @@ func (s *session) replay(po load.ProduceOptions, run uint64) error {
 // prepareReplay connects the producers. The caller closes the fleet, also after an error.
 func (s *session) prepareReplay(all traffic.Traffic, template load.ProduceOptions) (lines []*load.ReplayLine, f fleet, _ error) {
 	var shared [][]*load.ReplayLine // the lines of the same producers
+	var unanswered []string         // the topics that have producers with acks=0
 	t, first := s.target, 0
 	for _, set := range all {
+		if slices.ContainsFunc(set.Producers, func(p *traffic.Producers) bool { return p.Acks == "0" }) {
+			unanswered = append(unanswered, t.topics[first:][:set.Count]...)
+		}
 		for i, p := range set.Producers {
 			l := &load.ReplayLine{Set: set, Producers: p, Topics: t.topics[first:][:set.Count], Leaders: t.leaders[first:][:set.Count]}
 			l.Sent = report.Replayed{Name: set.Name, File: report.Shape{Rate: p.Rate, Size: p.Size.Mean(), Batch: p.Batch.Mean(), Ratio: p.Ratio}}
@@ -153,11 +157,21 @@ func (s *session) prepareReplay(all traffic.Traffic, template load.ProduceOption
 	}
 	err := f.prepare(s.ctx, len(shared), func(ctx context.Context, i int) (clients, error) {
 		o := template
-		o.TransactionalID = fmt.Sprint(template.TransactionalID, "-", i)
+		o.TransactionalID, o.FindLeaders = fmt.Sprint(template.TransactionalID, "-", i), t.findLeaders
 		r, err := load.PrepareReplay(ctx, o, shared[i], i, t.endpoint.Features["transaction.version"] >= 2)
 		return clients{len(r), r.Run, r.Close}, err
 	})
-	return lines, f, err
+	if err != nil || unanswered == nil {
+		return lines, f, err
+	}
+	return lines, f, s.expectStored(unanswered, func() (sent int64) {
+		for _, l := range lines {
+			if slices.Contains(unanswered, l.Topics[0]) {
+				sent += l.Acknowledged.Load()
+			}
+		}
+		return sent
+	})
 }
 
 // replayedGroup is a consumer group with all its topics.

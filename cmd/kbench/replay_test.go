@@ -14,10 +14,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/report"
+	"kserver/internal/testkit"
 )
 
 // shop is recorded traffic of 200 records a second. Its consumers read 280 records a second.
@@ -364,17 +366,7 @@ producers name=p rate=20 size=100 request=2 transaction=8 codec=lz4 ratio=1.2
 		f := startFront(t)
 		f.delay.Store(int64(delay))
 		if delay > 0 { // this broker also has the older protocol of transactions
-			older := kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-				{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
-			}}
-			if resp, err := older.RequestWith(t.Context(), f.client(t)); err != nil || resp.ErrorCode != 0 {
-				t.Fatal(resp, err)
-			}
-			eventually(t, "the broker has the older protocol", func() bool {
-				var e report.Endpoint
-				return (&connection{client: f.client(t), admin: adminOf(t, f.address)}).describe(t.Context(), &e) == nil &&
-					e.Features["transaction.version"] == 1
-			})
+			f.useOlderTransactions(t)
 		}
 		r := measured(t, "run", file, "-b", f.address, "--warm-up", "0s", "-d", "1s", "--drain", "5m", "--timeout", "2m")
 		f.mu.Lock()
@@ -414,4 +406,117 @@ func TestReplayOfBurstsAndASlowGroup(t *testing.T) {
 			t.Errorf("%q lacks %q", r.Warnings, want)
 		}
 	}
+}
+
+func (f *front) useOlderTransactions(t *testing.T) {
+	older := kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
+	}}
+	if resp, err := older.RequestWith(t.Context(), f.client(t)); err != nil || resp.ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+	eventually(t, "the broker has the older protocol", func() bool {
+		var e report.Endpoint
+		return (&connection{client: f.client(t), admin: adminOf(t, f.address)}).describe(t.Context(), &e) == nil &&
+			e.Features["transaction.version"] == 1
+	})
+}
+
+// replayed runs these lines of traffic for a second, and checks that their 100 records are acknowledged.
+func (f *front) replayed(t *testing.T, lines string, onProduce func(n int) fate) *report.Result {
+	t.Helper()
+	f.mu.Lock()
+	f.onProduce = onProduce
+	f.mu.Unlock()
+	file := writeScenario(t, "t", "title t\n"+lines+"\n"+runLoad)
+	r := measured(t, "run", file, "-b", f.address, "--warm-up", "0s", "-d", "1s", "--drain", "2m", "--timeout", "2m")
+	if r.Replay[0].Records != 100 || r.Replay[0].Batches != 100 {
+		t.Errorf("%+v", r.Replay)
+	}
+	return r
+}
+
+// Every request has a new partition. The broker responds to the second only when it has got the twentieth.
+func TestTransactionsDoNotWaitForEachPartition(t *testing.T) {
+	t.Parallel()
+	for _, older := range []bool{false, true} {
+		f := startFront(t)
+		if older {
+			f.useOlderTransactions(t)
+		}
+		f.replayed(t, "topics t partitions=100\nproducers rate=100 size=100 transaction=100", func(n int) fate {
+			if n >= 1 && n < 19 {
+				return withheld
+			}
+			return passed
+		})
+	}
+}
+
+// Eight responses in a row are lost, which are more than a broker remembers of a producer.
+func TestReplayReconnects(t *testing.T) {
+	t.Parallel()
+	for _, guarantee := range []string{"acks=1", "idempotent=true", "transaction=100"} {
+		r := startFront(t).replayed(t, "topics t groups=1\nproducers rate=100 size=100 "+guarantee, func(n int) fate {
+			if n >= 1 && n < 8 {
+				return withheld
+			} else if n == 8 || n == 50 {
+				return lost
+			}
+			return passed
+		})
+		if guarantee == "idempotent=true" && r.EndToEnd.Count != 100 || !strings.Contains(fmt.Sprint(r.Warnings), "batches sent again") {
+			t.Errorf("%s: %d arrivals, %q", guarantee, r.EndToEnd.Count, r.Warnings)
+		}
+	}
+}
+
+func TestReplayFollowsALeader(t *testing.T) {
+	t.Parallel()
+	layout, ctx := testkit.NewLayout(t, testkit.Combined, testkit.Broker), t.Context()
+	single := []string{"offsets.topic.replication.factor", "1", "balancer.enable", "false"}
+	f := startFront(t, layout.Settings(1, single...)...)
+	other := adminOf(t, startForReplay(t, layout.Settings(2, single...)...))
+	eventually(t, "there are two brokers", func() bool {
+		md, err := adminOf(t, f.address).BrokerMetadata(ctx)
+		return err == nil && len(md.Brokers) == 2
+	})
+	r := f.replayed(t, "topics t partitions=2 replicas=2 groups=1\nproducers rate=100 size=100 idempotent=true", func(n int) fate {
+		if n != 10 {
+			return passed
+		}
+		topics, err := other.ListTopics(ctx)
+		var moves kadm.AlterPartitionAssignmentsReq
+		topics.EachPartition(func(p kadm.PartitionDetail) { moves.Assign(p.Topic, p.Partition, []int32{2}) })
+		moved, moveErr := other.AlterPartitionAssignments(ctx, moves)
+		if err = cmp.Or(err, moveErr, moved.Error()); err != nil {
+			t.Error(err)
+		}
+		eventually(t, "the first broker has no partition", func() bool {
+			md, err := new(kmsg.MetadataRequest).RequestWith(ctx, f.client(t).SeedBrokers()[0])
+			return err == nil && !slices.ContainsFunc(md.Topics, func(t kmsg.MetadataResponseTopic) bool {
+				return !t.IsInternal && (t.Partitions[0].Leader != 2 || t.Partitions[1].Leader != 2)
+			})
+		})
+		return passed
+	})
+	if r.EndToEnd.Count != 100 {
+		t.Errorf("%d arrivals", r.EndToEnd.Count)
+	}
+}
+
+// The quota lets the broker take a small part of the records with acks=0.
+func TestReplayWithoutAcknowledgements(t *testing.T) {
+	t.Parallel()
+	address := startForReplay(t)
+	file := writeScenario(t, "t", "title t\ntopics t\nproducers rate=100 size=10000 acks=0\n"+runLoad)
+	args := []string{"run", file, "-b", address, "--warm-up", "0s", "-d", "200ms"}
+	measured(t, append(args, "--client-id", "free", "--timeout", "2m")...)
+	if _, err := adminOf(t, address).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("kbench")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
+	}}); err != nil {
+		t.Fatal(err)
+	}
+	wantNoFigure(t, "sent with acks=0", append(args, "--timeout", "5s")...)
 }

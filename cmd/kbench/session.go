@@ -33,9 +33,9 @@ type session struct {
 	stopped int64 // when the load had ended, with the wait for its responses
 
 	incidents          *load.Incidents
-	produced, consumed *load.Meter // nil if the run has no such side
-	missing            int64       // acknowledged records that had not reached the consumers at the end
-	unacknowledged     *int64      // with acks=0, the sum of the end offsets before the run
+	produced, consumed *load.Meter                 // nil if the run has no such side
+	missing            int64                       // acknowledged records that had not reached the consumers at the end
+	checkStored        func(context.Context) error // nil without acks=0
 }
 
 // newRun returns a non-zero id that distinguishes this run's records from those of other runs.
@@ -145,7 +145,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	} else {
 		err = run(ctx)
 	}
-	if err == nil && s.unacknowledged != nil {
+	if err == nil && s.checkStored != nil {
 		err = s.checkStored(ctx)
 	}
 	stopLive()

@@ -213,9 +213,9 @@ func differing(have, want map[string]string) error {
 // when connections have failed for the whole timeout.
 func (t *target) awaitLeaders(ctx context.Context) (cause error) {
 	for reached := time.Now(); ; {
-		leaders, err := t.findLeaders(ctx)
+		leaders, replicas, err := t.findLeaders(ctx, t.topics...)
 		if err == nil { // the metadata can name a leader that has not created its log yet
-			t.leaders = leaders
+			t.leaders, t.endpoint.Replicas = leaders, replicas
 			_, err = t.ends(ctx)
 		}
 		if err == nil {
@@ -235,30 +235,30 @@ func (t *target) awaitLeaders(ctx context.Context) (cause error) {
 	}
 }
 
-func (t *target) findLeaders(ctx context.Context) (all []map[int32]string, _ error) {
-	md, err := t.admin.Metadata(ctx, t.topics...)
+// findLeaders returns the addresses of the leaders of some topics, and the replicas of the first. It is safe for concurrent use.
+func (c *connection) findLeaders(ctx context.Context, topics ...string) (all []map[int32]string, replicas int, _ error) {
+	md, err := c.admin.Metadata(ctx, topics...)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	addrs := make(map[int32]string, len(md.Brokers))
 	for _, b := range md.Brokers {
 		addrs[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
-	for _, name := range t.topics {
+	for _, name := range topics {
 		td := md.Topics[name]
 		if td.Err != nil || len(td.Partitions) == 0 {
-			return nil, cmp.Or[error](td.Err, kerr.UnknownTopicOrPartition)
+			return nil, 0, cmp.Or[error](td.Err, kerr.UnknownTopicOrPartition)
 		}
 		leaders := make(map[int32]string, len(td.Partitions))
 		for id, p := range td.Partitions {
 			if leaders[id] = addrs[p.Leader]; p.Err != nil || leaders[id] == "" {
-				return nil, fmt.Errorf("partition %d: %w", id, cmp.Or[error](p.Err, kerr.LeaderNotAvailable))
+				return nil, 0, fmt.Errorf("partition %d: %w", id, cmp.Or[error](p.Err, kerr.LeaderNotAvailable))
 			}
 		}
 		all = append(all, leaders)
 	}
-	t.endpoint.Replicas = md.Topics[t.topics[0]].Partitions.NumReplicas()
-	return all, nil
+	return all, md.Topics[topics[0]].Partitions.NumReplicas(), nil
 }
 
 // ends returns the next offset of every partition, for each topic.
@@ -266,15 +266,13 @@ func (t *target) ends(ctx context.Context) ([]map[int32]int64, error) {
 	return t.offsets(ctx, t.admin.ListEndOffsets)
 }
 
-// records returns the sum of all end offsets.
-func (t *target) records(ctx context.Context) (sum int64, _ error) {
-	topics, err := t.ends(ctx)
-	for _, ends := range topics {
-		for _, end := range ends {
-			sum += end
-		}
-	}
-	return sum, err
+// records returns the sum of the end offsets of some topics.
+func (t *target) records(ctx context.Context, topics []string) (sum int64, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, setUpTimeout)
+	defer cancel()
+	listed, err := t.admin.ListEndOffsets(ctx, topics...)
+	listed.Each(func(o kadm.ListedOffset) { sum += o.Offset })
+	return sum, cmp.Or(err, listed.Error())
 }
 
 func (t *target) offsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (

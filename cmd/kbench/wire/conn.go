@@ -37,6 +37,8 @@ type Conn struct {
 	corr      int32
 	out       []byte // not written yet
 	r         reader
+	tags      kbin.Reader // of skipTags, where a local one would be allocated for each response
+	renewAt   time.Time   // shortly before its SASL session ends; zero if that lasts
 }
 
 // Dial is Via.Dial without encryption and login.
@@ -126,7 +128,7 @@ func (c *Conn) ReadResponse(resp kmsg.Response) (corr int32, err error) {
 		return 0, err
 	}
 	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
-		if body, err = skipTags(body); err != nil {
+		if body, err = c.skipTags(body); err != nil {
 			return 0, err
 		}
 	}
@@ -165,10 +167,10 @@ func (c *Conn) frameHead() (rest int, corr int32, err error) {
 }
 
 // skipTags drops a tag section from the front of b.
-func skipTags(b []byte) ([]byte, error) {
-	r := kbin.Reader{Src: b}
-	kmsg.SkipTags(&r)
-	return r.Src, r.Complete()
+func (c *Conn) skipTags(b []byte) ([]byte, error) {
+	c.tags = kbin.Reader{Src: b}
+	kmsg.SkipTags(&c.tags)
+	return c.tags.Src, c.tags.Complete()
 }
 
 // WriteFrame sends a whole request frame with its correlation id set to corr. The frame is patched in place and may

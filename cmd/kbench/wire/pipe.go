@@ -2,11 +2,16 @@ package wire
 
 import (
 	"cmp"
+	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// ErrDisconnected is the error of a request for a Pipe that is not usable.
+var ErrDisconnected = errors.New("the broker has closed the connection, or its SASL session is ending")
 
 // Pipe sends Produce requests on a connection without waiting for their responses. It is safe for concurrent use.
 type Pipe struct {
@@ -14,24 +19,46 @@ type Pipe struct {
 	version int16
 	mu      sync.Mutex  // held during a write
 	reads   chan func() // one for each outstanding response; nil after Close
+	ended   atomic.Bool
 }
 
 // Pipe takes the connection over, also after an error. Up to depth requests are outstanding, in at most that version.
 func (c *Conn) Pipe(depth int, highest int16) (*Pipe, error) {
 	version, err := c.Version(int16(kmsg.Produce), minProduceVersion, highest)
 	reads := make(chan func(), depth)
+	p := &Pipe{conn: c, version: version, reads: reads}
+	err = cmp.Or(err, c.SetDeadline(time.Time{}))
 	go func() {
+		p.awaitResponse()
 		for read := range reads {
 			read()
+			p.awaitResponse()
 		}
 	}()
-	return &Pipe{conn: c, version: version, reads: reads}, cmp.Or(err, c.SetDeadline(time.Time{}))
+	return p, err
+}
+
+// awaitResponse also runs while none is outstanding. With acks=0, nothing else shows that the broker has closed the connection.
+func (p *Pipe) awaitResponse() {
+	r := &p.conn.r
+	r.limit, r.err = 1, nil
+	r.peek(1)
+	p.ended.Store(r.err != nil)
+}
+
+// Usable reports whether the broker still takes requests on the connection, as far as is known.
+func (p *Pipe) Usable() bool {
+	return !p.ended.Load() && (p.conn.renewAt.IsZero() || time.Now().Before(p.conn.renewAt))
 }
 
 // Send writes a request, and calls done once, perhaps in another goroutine. With acks=0, the response is nil.
 func (p *Pipe) Send(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if !p.Usable() {
+		done(nil, ErrDisconnected)
+		return
+	}
 	req.Version = p.version
 	if err := p.conn.write(req); err != nil || req.Acks == 0 {
 		done(nil, err)

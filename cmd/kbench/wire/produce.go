@@ -99,7 +99,7 @@ func (r *ProduceReader) Next() (ProduceResult, error) {
 	}
 	r.buf = body
 	if r.resp.IsFlexible() {
-		if body, err = skipTags(body); err != nil {
+		if body, err = r.c.skipTags(body); err != nil {
 			return ProduceResult{}, err
 		}
 	}

@@ -22,15 +22,16 @@ type Via struct {
 	Login sasl.Mechanism
 }
 
-// Options returns the options that make a franz-go client connect in the same way.
-func (v Via) Options() (opts []kgo.Opt) {
+// NewClient returns a franz-go client that connects in the same way, and sends no metrics.
+func (v Via) NewClient(brokers []string, clientID string, opts ...kgo.Opt) (*kgo.Client, error) {
+	opts = append(opts, kgo.SeedBrokers(brokers...), kgo.ClientID(clientID), kgo.DisableClientMetrics())
 	if v.Connect != nil {
 		opts = append(opts, kgo.Dialer(v.Connect))
 	}
 	if v.Login != nil {
 		opts = append(opts, kgo.SASL(v.Login))
 	}
-	return opts
+	return kgo.NewClient(opts...)
 }
 
 // Dial connects to addr (host:port), asks for the broker's API versions and logs in. timeout bounds all of that.
@@ -83,6 +84,9 @@ func (c *Conn) login(ctx context.Context, mechanism sasl.Mechanism, addr string,
 				return fmt.Errorf("%w: %s", kerr.ErrorForCode(r.ErrorCode), *r.ErrorMessage)
 			}
 			return kerr.ErrorForCode(r.ErrorCode)
+		}
+		if r.SessionLifetimeMillis > 0 {
+			c.renewAt = time.Now().Add(time.Duration(r.SessionLifetimeMillis) * time.Millisecond / 10 * 9)
 		}
 		done, message, err = session.Challenge(r.SASLAuthBytes)
 	}

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -357,5 +358,41 @@ func TestParseCodec(t *testing.T) {
 	}
 	if _, err := ParseCodec("brotli"); err == nil {
 		t.Error("an unknown codec was accepted")
+	}
+}
+
+func TestSkipTagsDoesNotAllocate(t *testing.T) {
+	c, body := new(Conn), []byte{0, 1, 2}
+	if n := testing.AllocsPerRun(100, func() { _, _ = c.skipTags(body) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+// With acks=0, a request on such a connection would be lost without an error.
+func TestPipeRefusesAnEndingConnection(t *testing.T) {
+	for name, end := range map[string]func(*Pipe, net.Conn){
+		"the session ends": func(p *Pipe, _ net.Conn) { p.conn.renewAt = time.Now() },
+		"the broker closes it": func(p *Pipe, broker net.Conn) {
+			broker.Close()
+			for p.Usable() {
+				runtime.Gosched()
+			}
+		},
+	} {
+		client, broker := net.Pipe()
+		go func() { _, _ = io.Copy(io.Discard, broker) }()
+		c := &Conn{c: client, formatter: kmsg.NewRequestFormatter(), versions: map[int16][2]int16{int16(kmsg.Produce): {3, 12}}}
+		c.SetReadBuffer(64)
+		p, err := c.Pipe(1, 12)
+		if err != nil || !p.Usable() {
+			t.Fatal(err)
+		}
+		end(p, broker)
+		p.Send(new(kmsg.ProduceRequest), func(_ kmsg.Response, err error) {
+			if !errors.Is(err, ErrDisconnected) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+		p.Close()
 	}
 }

@@ -58,21 +58,18 @@ func consumeKgo(ctx context.Context, o *ConsumeOptions, m *Meter, index int) err
 // newClient returns a consumer with the fetch settings of o. opts say what it consumes.
 func (o *ConsumeOptions) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append(opts,
-		kgo.SeedBrokers(o.Brokers...),
-		kgo.ClientID(o.ClientID),
 		kgo.FetchMinBytes(o.MinBytes),
 		kgo.FetchMaxBytes(o.MaxBytes),
 		kgo.FetchMaxPartitionBytes(o.PartitionMaxBytes),
 		kgo.FetchMaxWait(millis(o.MaxWaitMs)),
 		kgo.BrokerMaxReadBytes(max(2*o.MaxBytes, 100<<20)),
 		kgo.KeepControlRecords(), // a partition may end with a control record
-		kgo.DisableClientMetrics(),
 		kgo.WithHooks(o.Incidents),
 	)
 	if o.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	client, err := kgo.NewClient(append(opts, o.Via.Options()...)...)
+	client, err := o.Via.NewClient(o.Brokers, o.ClientID, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("consumer: %w", err)
 	}

@@ -20,6 +20,7 @@ type Seen struct {
 	Throttled       int64 // responses with a throttle time
 	LongestThrottle time.Duration
 	ConnectError    error // of the last connection that the real driver could not open
+	Repeated        error // the last error after which a replay has sent batches again
 }
 
 var (
@@ -43,6 +44,13 @@ func (i *Incidents) throttled(d time.Duration) {
 	defer i.mu.Unlock()
 	i.seen.Throttled++
 	i.seen.LongestThrottle = max(i.seen.LongestThrottle, d)
+}
+
+// repeated needs an i that is not nil.
+func (i *Incidents) repeated(cause error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.seen.Repeated = cause
 }
 
 // OnBrokerThrottle implements kgo.HookBrokerThrottle.

@@ -20,12 +20,14 @@ import (
 
 // ProduceOptions say what is produced, where and how fast.
 type ProduceOptions struct {
-	Via       wire.Via `json:"-"`
-	Brokers   []string // bootstrap addresses
-	ClientID  string
-	Topic     string
-	Leaders   map[int32]string // address of each partition's leader; partitions are 0 to len-1
-	Producers int
+	Via      wire.Via `json:"-"`
+	Brokers  []string // bootstrap addresses
+	ClientID string
+	Topic    string
+	Leaders  map[int32]string // address of each partition's leader; partitions are 0 to len-1
+	// FindLeaders returns the current Leaders of topics to a replay.
+	FindLeaders func(ctx context.Context, topics ...string) (leaders []map[int32]string, replicas int, _ error) `json:"-"`
+	Producers   int
 	// TopicIndex is the place of Topic among the Topics of a run, so that their producers take turns. Topics 0 means one.
 	TopicIndex, Topics int
 	// Connections is the number of connections from each raw producer to a broker, used
@@ -58,6 +60,9 @@ type ProduceOptions struct {
 	// to the commit; Service is the commit alone.
 	Transactions *Meter
 }
+
+// Acks holds the values of acks by their names.
+var Acks = map[string]int16{"all": -1, "-1": -1, "1": 1, "0": 0}
 
 // Unanswered is the error text of a record that was not acknowledged before the run stopped waiting.
 const Unanswered = "unacknowledged when the run ended"

@@ -44,8 +44,6 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 	}
 	batchBytes := max(o.BatchBytes, o.Payload.Largest()+recordOverheadBytes)
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(o.Brokers...),
-		kgo.ClientID(o.ClientID),
 		kgo.DefaultProduceTopic(o.Topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RequiredAcks(acks),
@@ -53,7 +51,6 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 		kgo.ProducerBatchMaxBytes(int32(batchBytes)),
 		kgo.ProducerLinger(o.Linger),
 		kgo.MaxBufferedRecords(o.Buffered),
-		kgo.DisableClientMetrics(),
 		kgo.WithHooks(o.Incidents),
 	}
 	if !o.Idempotent {
@@ -64,7 +61,7 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 		opts = append(opts, kgo.TransactionalID(fmt.Sprintf("%s-%d", o.TransactionalID, o.TopicIndex*o.Producers+index)),
 			kgo.MetadataMinAge(transactionBackoff))
 	}
-	client, err := kgo.NewClient(append(opts, o.Via.Options()...)...)
+	client, err := o.Via.NewClient(o.Brokers, o.ClientID, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("producer: %w", err)
 	}

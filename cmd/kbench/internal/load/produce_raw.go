@@ -255,20 +255,18 @@ func (p *rawProducer) exchange(ctx context.Context) error {
 	})
 }
 
-func (p *rawProducer) setDeadline(t time.Time) error {
-	var errs []error
+func (p *rawProducer) setDeadline(t time.Time) (err error) {
 	for _, l := range p.links {
-		errs = append(errs, l.conn.SetDeadline(t))
+		err = errors.Join(err, l.conn.SetDeadline(t))
 	}
-	return errors.Join(errs...)
+	return err
 }
 
-func (p *rawProducer) close() error {
-	var errs []error
+func (p *rawProducer) close() (err error) {
 	for _, l := range p.links {
-		errs = append(errs, l.conn.Close())
+		err = errors.Join(err, l.conn.Close())
 	}
-	return errors.Join(errs...)
+	return err
 }
 
 // send returns the number of batches of its schedule that it has not sent.

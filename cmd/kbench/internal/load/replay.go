@@ -28,7 +28,7 @@ type ReplayLine struct {
 	Set       *traffic.Topics
 	Producers *traffic.Producers
 	Topics    []string
-	Leaders   []map[int32]string // of each topic
+	Leaders   []map[int32]string // of each topic, at first
 
 	Acknowledged atomic.Int64 // records of the whole run
 	mu           sync.Mutex
@@ -59,7 +59,7 @@ func PrepareReplay(ctx context.Context, o ProduceOptions, lines []*ReplayLine, s
 		l.filler = fitFiller(l.Producers, l.Set.AllPartitions(), l.compressor)
 	}
 	for i := range lines[0].Producers.Count {
-		p := &replayer{Producers: lines[0].Producers, o: &o, index: i, v2: transactionsV2, pipes: map[string]*wire.Pipe{}}
+		p := &replayer{Producers: lines[0].Producers, o: &o, index: i, v2: transactionsV2}
 		p.addLanes(lines, rand.New(rand.NewPCG(uint64(seed), uint64(i))))
 		r = append(r, p)
 	}
@@ -80,8 +80,8 @@ func (r Replay) Run(ctx context.Context, m *Meter) error {
 func (r Replay) Close() {
 	for _, p := range r {
 		p.disconnect()
-		if p.coordinators != nil {
-			p.coordinators.Close()
+		if p.client != nil {
+			p.client.Close()
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (p *replayer) schedule(ctx context.Context, send func([]batch)) {
 // request returns the batches of the next request. What it lacks of the mean number is left to the next one.
 func (p *replayer) request(due int64) (batches []batch) {
 	const enoughBytes = 32 << 20 // Kafka accepts requests of 100 MiB
-	p.owed = min(p.owed, p.Request) + p.Request
+	p.owed, p.requests = min(p.owed, p.Request)+p.Request, p.requests+1
 	for bytes := 0.0; p.owed >= 1 && bytes < enoughBytes; p.owed-- {
 		l, next := p.first()
 		if next == p.m.Window.End || len(l.sizes) == l.turns.Len() {
@@ -190,10 +190,8 @@ func (p *replayer) encode(l *replayLane, partition, records int, due int64) batc
 	topic, id := partition%len(l.Topics), int32(partition/len(l.Topics))
 	return batch{
 		Batch: wire.NewBatch(packed, records, codec, p.Transaction > 0, time.Now().UnixMilli()),
-		tally: tally{
-			line: l.ReplayLine, to: destination{l.Topics[topic], id, l.Leaders[topic][id]}, due: due, sent: pace.Now(),
-			records: int64(records), valueBytes: int64(valueBytes), plain: int64(len(plain)), packed: int64(len(packed)),
-		},
+		line:  l.ReplayLine, to: destination{l.Topics[topic], id}, due: due, sent: pace.Now(), request: p.requests,
+		records: int64(records), valueBytes: int64(valueBytes), plain: int64(len(plain)), packed: int64(len(packed)),
 	}
 }
 

@@ -61,9 +61,7 @@ func (m *member) live() {
 }
 
 func (m *member) follow() error {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
+	for timer := time.NewTimer(0); ; {
 		select {
 		case <-m.leave:
 			return m.protocol.quit()

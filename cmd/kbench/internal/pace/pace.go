@@ -158,14 +158,6 @@ func (ThreadClock) Now() int64 { return Now() }
 
 // SleepUntil implements Clock with one clock_nanosleep(2); a signal ends it early.
 func (ThreadClock) SleepUntil(t int64) {
-	d := t - Now()
-	if d <= 0 {
-		return
-	}
-	ts := unix.NsecToTimespec(d)
-	for unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, &ts) == unix.EINTR {
-		if Now() >= t {
-			return
-		}
-	}
+	ts := unix.NsecToTimespec(max(0, t-Now()))
+	_ = unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) // the caller checks the time
 }
