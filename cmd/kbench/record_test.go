@@ -30,8 +30,9 @@ import (
 type front struct {
 	address string // the broker advertises it
 
-	paused atomic.Bool  // no request gets a response
-	delay  atomic.Int64 // of each Produce and EndTxn request
+	paused   atomic.Bool  // no request gets a response
+	delay    atomic.Int64 // of each Produce and EndTxn request
+	addDelay atomic.Int64 // of each AddPartitionsToTxn request
 
 	mu sync.Mutex
 	// beforeEnds is called before kbench gets end offsets, so that records are written during a recording, however slow the machine is.
@@ -100,6 +101,9 @@ func (f *front) serve(client net.Conn, address string) {
 		}
 		if key == kmsg.Produce || key == kmsg.EndTxn {
 			time.Sleep(time.Duration(f.delay.Load()))
+		}
+		if key == kmsg.AddPartitionsToTxn {
+			time.Sleep(time.Duration(f.addDelay.Load()))
 		}
 		_, _ = broker.Write(request) // the read fails too
 		response := readFrame(broker)

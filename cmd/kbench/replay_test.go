@@ -436,20 +436,26 @@ func (f *front) replayed(t *testing.T, lines string, onProduce func(n int) fate)
 	return r
 }
 
-// Every request has a new partition. The broker responds to the second only when it has got the twentieth.
+// Every request has a new partition. The broker responds to the tenth only when it has got the thirtieth.
 func TestTransactionsDoNotWaitForEachPartition(t *testing.T) {
 	t.Parallel()
 	for _, older := range []bool{false, true} {
 		f := startFront(t)
 		if older {
 			f.useOlderTransactions(t)
+			f.addDelay.Store(int64(300 * time.Millisecond))
 		}
 		f.replayed(t, "topics t partitions=100\nproducers rate=100 size=100 transaction=100", func(n int) fate {
-			if n >= 1 && n < 19 {
+			if n >= 9 && n < 29 {
 				return withheld
 			}
 			return passed
 		})
+		f.mu.Lock()
+		if n := f.requests[kmsg.AddPartitionsToTxn]; n > 50 || (n > 0) != older {
+			t.Errorf("%d requests have added the partitions", n)
+		}
+		f.mu.Unlock()
 	}
 }
 
