@@ -277,12 +277,12 @@ func (o *produceOptions) build(c *check, common *commonOptions, stamp bool) {
 	c.rule(o.Buffered >= 1 && o.Buffered <= maxBuffered, "--buffered must be 1 to %d", maxBuffered)
 	c.rule(o.Drain >= 0 && o.Linger >= 0, "--drain and --linger must not be negative")
 	payload := common.payload(c, stamp)
-	c.rule(o.BatchRecords >= 0 && (payload == nil || o.BatchRecords <= maxRecordSize/max(1, payload.Size())),
+	c.rule(o.BatchRecords >= 0 && (payload == nil || o.BatchRecords <= maxRecordSize/max(1, payload.Size)),
 		"a batch of --batch-records may have at most %d bytes", maxRecordSize)
 	if len(*c) > 0 {
 		return
 	}
-	o.Acks, o.Codec, o.Idempotent, o.RecordSize = acks, codec, idempotent, payload.Size()
+	o.Acks, o.Codec, o.Idempotent, o.RecordSize = acks, codec, idempotent, payload.Size
 	o.Rate = o.rate.Records(float64(o.RecordSize))
 	common.Produce, common.ExtendDrain = o.ProduceOptions, !common.flags.Changed("drain")
 	common.warnOfIgnoredFlags()

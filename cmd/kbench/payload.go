@@ -76,7 +76,7 @@ func (o *commonOptions) payload(c *check, stamp bool) *load.Payload {
 	}
 	p, err := v.payload(0, stamp)
 	c.rule(err == nil, "--payload-file: %v", err)
-	c.rule(err != nil || p.Largest() <= maxRecordSize, "--payload-file: a line may have at most %d bytes", maxRecordSize)
+	c.rule(err != nil || p.Largest <= maxRecordSize, "--payload-file: a line may have at most %d bytes", maxRecordSize)
 	return p
 }
 

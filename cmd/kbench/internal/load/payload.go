@@ -14,10 +14,10 @@ const fillBytes = 1 << 20
 // Payload generates record values: either partly random filler of one size, or the lines of a text.
 // A stamp replaces the start of filler, and precedes a line. It is safe for concurrent use.
 type Payload struct {
-	size    int // of a value, including the stamp; the mean for lines
-	largest int
+	Size    int // of a value, including the stamp; the mean for lines
+	Largest int // also with its stamp
 	run     uint64
-	stamp   bool
+	Stamped bool
 	block   []byte   // filler; nil with lines
 	lines   [][]byte // nil with filler
 }
@@ -25,7 +25,7 @@ type Payload struct {
 // NewPayload returns a generator of values of size bytes for run. random is the fraction of each 64
 // bytes that is incompressible, from 0 to 1. With stamp, size must be at least integrity.StampSize.
 func NewPayload(size int, run uint64, stamp bool, random float64) *Payload {
-	p := &Payload{size: size, largest: size, run: run, stamp: stamp, block: make([]byte, fillBytes+size)}
+	p := &Payload{Size: size, Largest: size, run: run, Stamped: stamp, block: make([]byte, fillBytes+size)}
 	rng := rand.New(rand.NewPCG(1, 2)) // the same filler in every run
 	for i := range p.block {
 		p.block[i] = 'k'
@@ -40,22 +40,22 @@ func NewPayload(size int, run uint64, stamp bool, random float64) *Payload {
 // line endings. Each producer sends them to each partition in order, from a line of its own, and
 // repeats them as needed. The payload keeps text.
 func NewLinesPayload(text []byte, run uint64, stamp bool) (*Payload, error) {
-	p := &Payload{run: run, stamp: stamp}
+	p := &Payload{run: run, Stamped: stamp}
 	total := 0
 	for line := range bytes.Lines(text) {
 		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
 			p.lines = append(p.lines, line)
 			total += len(line)
-			p.largest = max(p.largest, len(line))
+			p.Largest = max(p.Largest, len(line))
 		}
 	}
 	if len(p.lines) == 0 {
 		return nil, errors.New("there is no line to send")
 	}
-	p.size = total / len(p.lines)
+	p.Size = total / len(p.lines)
 	if stamp {
-		p.size += integrity.StampSize
-		p.largest += integrity.StampSize
+		p.Size += integrity.StampSize
+		p.Largest += integrity.StampSize
 	}
 	return p, nil
 }
@@ -64,10 +64,10 @@ func NewLinesPayload(text []byte, run uint64, stamp bool) (*Payload, error) {
 func (p *Payload) Value(buf []byte, s integrity.Stamp) []byte {
 	value := buf[:0]
 	if p.lines == nil {
-		at := (s.Sequence*int64(p.size) + int64(s.Partition)*7919) % fillBytes
-		value = append(value, p.block[at:][:p.size]...)
+		at := (s.Sequence*int64(p.Size) + int64(s.Partition)*7919) % fillBytes
+		value = append(value, p.block[at:][:p.Size]...)
 	} else {
-		if p.stamp {
+		if p.Stamped {
 			value = append(value, make([]byte, integrity.StampSize)...)
 		}
 		first := int64(s.Producer)*104729 + int64(s.Partition)*7919 // primes spread the streams over the text
@@ -79,17 +79,8 @@ func (p *Payload) Value(buf []byte, s integrity.Stamp) []byte {
 
 // Restamp changes only the stamp of a value that Value returned.
 func (p *Payload) Restamp(value []byte, s integrity.Stamp) {
-	if p.stamp {
+	if p.Stamped {
 		s.Run = p.run
 		s.Put(value)
 	}
 }
-
-// Stamped reports whether values carry a stamp.
-func (p *Payload) Stamped() bool { return p.stamp }
-
-// Size returns the mean size of a value in bytes, including its stamp.
-func (p *Payload) Size() int { return p.size }
-
-// Largest returns the size of the largest value in bytes, including its stamp.
-func (p *Payload) Largest() int { return p.largest }

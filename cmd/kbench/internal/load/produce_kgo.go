@@ -42,7 +42,7 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 	case 1:
 		acks = kgo.LeaderAck()
 	}
-	batchBytes := max(o.BatchBytes, o.Payload.Largest()+recordOverheadBytes)
+	batchBytes := max(o.BatchBytes, o.Payload.Largest+recordOverheadBytes)
 	opts := []kgo.Opt{
 		kgo.DefaultProduceTopic(o.Topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),

@@ -321,7 +321,7 @@ func (p *rawProducer) next(corr int32, due int64) (*rawFrame, flight) {
 // patch updates a frame: its stamps and base sequence, if enabled, and then its checksum.
 func (p *rawProducer) patch(f *rawFrame, due int64) {
 	stream := ledgerStream(p.lane.worker, f.Partition)
-	if p.o.Payload.Stamped() {
+	if p.o.Payload.Stamped {
 		for i := range p.count {
 			p.o.Payload.Restamp(f.Batch.Value(i), integrity.Stamp{
 				Producer: stream.Producer, Partition: f.Partition, Sequence: f.stampSeq + int64(i), Time: due,
@@ -331,7 +331,7 @@ func (p *rawProducer) patch(f *rawFrame, due int64) {
 	if p.o.Idempotent {
 		f.Batch.SetProducer(p.id, p.epoch, f.baseSeq)
 	}
-	if p.o.Payload.Stamped() || p.o.Idempotent {
+	if p.o.Payload.Stamped || p.o.Idempotent {
 		f.Batch.Seal()
 	}
 	if p.o.Ledger != nil {
