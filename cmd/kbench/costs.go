@@ -19,8 +19,7 @@ import (
 // memoryInterval is the time between two samples of the broker's memory.
 const memoryInterval = 250 * time.Millisecond
 
-// costs samples the resource usage of broker and client during the measured window, on its own
-// goroutine.
+// costs samples the resource usage of broker and client during the measured window, on its own goroutine.
 type costs struct {
 	pid   int  // of the broker, 0 for none
 	local bool // the broker runs on this machine

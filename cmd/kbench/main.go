@@ -43,8 +43,7 @@ func main() {
 		signals = append(signals, syscall.SIGHUP)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), signals...)
-	// A second Ctrl-C ends the process at once. Not in the first second: wrappers such as timeout(1) signal the
-	// process and its group.
+	// A second Ctrl-C ends the process at once. Not in the first second: wrappers such as timeout(1) signal the process and its group.
 	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
 	err := run(ctx, newRootCommand(), os.Args[1:])
 	if output, ok := errors.AsType[*os.PathError](err); err != nil && (!ok || output.Err != syscall.EPIPE) {

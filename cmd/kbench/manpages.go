@@ -9,8 +9,7 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-// With the build tag manpages, "kbench manpages DIRECTORY" writes the manual pages. The released
-// program does not include the generator.
+// With the build tag manpages, "kbench manpages DIRECTORY" writes the manual pages. The released program does not include the generator.
 func init() {
 	if len(os.Args) != 3 || os.Args[1] != "manpages" {
 		return

@@ -163,12 +163,10 @@ func comeAndGo(ctx context.Context, group *members.Group, d time.Duration, times
 }
 
 const (
-	// coordinatorTimeout limits the wait for a coordinator. In Apache Kafka, a new coordinator
-	// starts only after the partitions of all earlier topics have been created, which is slow for
-	// thousands of partitions.
+	// coordinatorTimeout limits the wait for a coordinator. In Apache Kafka, a new coordinator starts only after the partitions of all
+	// earlier topics have been created, which is slow for thousands of partitions.
 	coordinatorTimeout = 3 * time.Minute
-	// coordinatorPoll is the interval between FindCoordinator requests. Apache Kafka tries to
-	// create __consumer_offsets on each one.
+	// coordinatorPoll is the interval between FindCoordinator requests. Apache Kafka tries to create __consumer_offsets on each one.
 	coordinatorPoll = time.Second
 )
 

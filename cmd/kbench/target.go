@@ -20,8 +20,7 @@ import (
 	"kserver/cmd/kbench/scenario"
 )
 
-// setUpTimeout bounds what happens before the load: creating the topics, and waiting for their leaders.
-// Each partition adds partitionTime.
+// setUpTimeout bounds what happens before the load: creating the topics, and waiting for their leaders. Each partition adds partitionTime.
 const setUpTimeout, partitionTime = 60 * time.Second, 20 * time.Millisecond
 
 // partitionsAtOnce limits the partitions of one request that creates several topics. Kafka refuses 10,000.
@@ -184,8 +183,7 @@ func (t *target) readConfigs(ctx context.Context, o *commonOptions) error {
 	return nil
 }
 
-// durability says where an acknowledged record is. kserver and Redpanda have write.caching, and Apache
-// Kafka has only flush.messages.
+// durability says where an acknowledged record is. kserver and Redpanda have write.caching, and Apache Kafka has only flush.messages.
 func durability(config map[string]string) string {
 	switch caching, messages := config["write.caching"], config["flush.messages"]; {
 	case caching == "false" || caching == "disabled" || messages == "1":

@@ -71,14 +71,12 @@ func (r *Report) note(format string, args ...any) {
 	}
 }
 
-// NewChecker returns a checker for the records of run. If run is 0, the checker uses the run id of
-// the first stamped record.
+// NewChecker returns a checker for the records of run. If run is 0, the checker uses the run id of the first stamped record.
 func NewChecker(run uint64) *Checker {
 	return &Checker{run: run, streams: make(map[Stream]*seen), partitions: make(map[int32]int64)}
 }
 
-// Observe verifies the record at an offset of a partition. It does not keep the value. The only
-// error is ErrTooManyRanges.
+// Observe verifies the record at an offset of a partition. It does not keep the value. The only error is ErrTooManyRanges.
 func (c *Checker) Observe(partition int32, offset int64, value []byte) error {
 	if next, ok := c.partitions[partition]; ok && offset != next {
 		c.report.OffsetGaps++

@@ -15,8 +15,7 @@ type Stream struct {
 	Partition int32
 }
 
-// Ledger tracks, for each stream, how many records were attempted and which were acknowledged. It
-// is safe for concurrent use.
+// Ledger tracks, for each stream, how many records were attempted and which were acknowledged. It is safe for concurrent use.
 type Ledger struct {
 	mu      sync.Mutex
 	streams map[Stream]*entry
@@ -58,8 +57,7 @@ func (l *Ledger) Ack(s Stream, first, n int64) {
 	}
 }
 
-// Manifest holds what a later consumer needs to verify a run. `kbench produce --manifest` writes
-// it.
+// Manifest holds what a later consumer needs to verify a run. `kbench produce --manifest` writes it.
 type Manifest struct {
 	Topic   string           `json:"topic"`
 	Run     uint64           `json:"run,string"`
@@ -74,8 +72,7 @@ type ManifestStream struct {
 	Acked     []Range `json:"acked"`     // closed intervals, sorted
 }
 
-// Manifest returns a copy of the ledger. It fails with ErrTooManyRanges if the acknowledgements
-// were too scattered to track.
+// Manifest returns a copy of the ledger. It fails with ErrTooManyRanges if the acknowledgements were too scattered to track.
 func (l *Ledger) Manifest(topic string, run uint64) (*Manifest, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,8 +88,7 @@ func (l *Ledger) Manifest(topic string, run uint64) (*Manifest, error) {
 	return m, l.err
 }
 
-// ReadManifest reads a manifest and checks that its ranges are sorted and within the attempted
-// sequence numbers.
+// ReadManifest reads a manifest and checks that its ranges are sorted and within the attempted sequence numbers.
 func ReadManifest(r io.Reader) (*Manifest, error) {
 	m := new(Manifest)
 	if err := json.NewDecoder(r).Decode(m); err != nil {

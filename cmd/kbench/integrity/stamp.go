@@ -6,8 +6,7 @@ import (
 	"hash/crc32"
 )
 
-// StampSize is the size of a Stamp at the start of a record value, in bytes. Smaller records cannot
-// be verified.
+// StampSize is the size of a Stamp at the start of a record value, in bytes. Smaller records cannot be verified.
 const StampSize = 40
 
 // Layout of a stamp, big-endian:
@@ -37,8 +36,7 @@ type Stamp struct {
 	Producer  uint32 // index of the producer in its run
 	Partition int32  // the partition it was sent to
 	Sequence  int64  // position in the stream of (producer, partition), from 0
-	// Time is the record's scheduled send time, in nanoseconds of the sender's clock. It is
-	// meaningful only in the process that wrote it.
+	// Time is the record's scheduled send time, in nanoseconds of the sender's clock. It is meaningful only in the process that wrote it.
 	Time int64
 }
 
@@ -76,8 +74,7 @@ func Parse(value []byte) (Stamp, error) {
 	}, nil
 }
 
-// ParseChecked is like Parse, but also verifies the hash of the whole value. It fails with
-// ErrForeign or ErrCorrupt.
+// ParseChecked is like Parse, but also verifies the hash of the whole value. It fails with ErrForeign or ErrCorrupt.
 func ParseChecked(value []byte) (Stamp, error) {
 	s, err := Parse(value)
 	if err != nil {

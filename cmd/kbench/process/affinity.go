@@ -13,10 +13,9 @@ const MaxCPU = 1023
 // maxPinPasses limits how often Pin looks for threads that started while it pinned the others.
 const maxPinPasses = 100
 
-// Pin binds every thread of pid and of its descendants to the given CPUs (sched_setaffinity(2));
-// new threads inherit this. release restores each thread's previous affinity, and gives new threads
-// the previous affinity of pid's first thread. Threads that exit meanwhile are ignored. If pid does
-// not exist, Pin returns ErrGone. Without CPUs, it does nothing.
+// Pin binds every thread of pid and of its descendants to the given CPUs (sched_setaffinity(2)); new threads inherit this. release restores
+// each thread's previous affinity, and gives new threads the previous affinity of pid's first thread. Threads that exit meanwhile are
+// ignored. If pid does not exist, Pin returns ErrGone. Without CPUs, it does nothing.
 func Pin(pid int, cpus []int) (release func() error, err error) {
 	if len(cpus) == 0 {
 		return func() error { return nil }, nil

@@ -38,8 +38,7 @@ func DisksOf(pid int) Disks {
 	return d
 }
 
-// Transferred returns the bytes that the devices have read and written since boot, for all
-// processes.
+// Transferred returns the bytes that the devices have read and written since boot, for all processes.
 func (d Disks) Transferred() (read, written int64, err error) {
 	for _, disk := range d {
 		t, err := disk.Traffic()

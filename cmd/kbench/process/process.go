@@ -102,8 +102,7 @@ func RunTime(pid int) (time.Duration, error) {
 // MachineTime is the CPU time of the whole machine since boot.
 type MachineTime struct {
 	Used time.Duration // by processes and the kernel, interrupts included
-	// Stolen is the time in which CPUs were runnable but the hypervisor did not run them (steal
-	// time).
+	// Stolen is the time in which CPUs were runnable but the hypervisor did not run them (steal time).
 	Stolen time.Duration
 	CPUs   int // that these times are the sum of
 }

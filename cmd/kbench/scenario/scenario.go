@@ -149,8 +149,7 @@ func (s *Scenario) Gaps() []string {
 	return slices.DeleteFunc(slices.Clone(s.About), func(line string) bool { return len(s.Traffic) == 0 || !strings.HasPrefix(line, "Not ") })
 }
 
-// WithoutTargets returns a copy of the scenario without targets, which are specific to its author's
-// system.
+// WithoutTargets returns a copy of the scenario without targets, which are specific to its author's system.
 func (s *Scenario) WithoutTargets() *Scenario {
 	w := *s
 	w.Text = strings.Join(slices.DeleteFunc(strings.SplitAfter(s.Text, "\n"), func(line string) bool {

@@ -14,12 +14,10 @@ import (
 // requestTimeout bounds each of the administrative requests of this file.
 const requestTimeout, requestTimeoutMs = 30 * time.Second, 30_000
 
-// partitionsPerRequest limits the partitions that one request creates, because brokers reject many
-// thousands at once.
+// partitionsPerRequest limits the partitions that one request creates, because brokers reject many thousands at once.
 const partitionsPerRequest = 1000
 
-// CreateTopic creates a topic with the broker's default replication factor. An existing topic is an
-// error (kerr.TopicAlreadyExists).
+// CreateTopic creates a topic with the broker's default replication factor. An existing topic is an error (kerr.TopicAlreadyExists).
 func (c *Conn) CreateTopic(topic string, partitions int) error {
 	return c.CreateTopicWith(topic, partitions, nil)
 }

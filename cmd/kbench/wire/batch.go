@@ -69,8 +69,7 @@ func EncodeBatch(count, size int, codec Codec, timestampMs int64, fill func(i in
 	return encode(slices.Repeat([]int{size}, count), fill, codec, compress, timestampMs)
 }
 
-// EncodeValues is like EncodeBatch for values of any sizes. It frames compressed records as Kafka's
-// Java producer does.
+// EncodeValues is like EncodeBatch for values of any sizes. It frames compressed records as Kafka's Java producer does.
 func EncodeValues(values [][]byte, codec Codec, timestampMs int64) (*Batch, error) {
 	if len(values) == 0 {
 		return nil, errors.New("cannot encode a batch without records")

@@ -37,9 +37,8 @@ func compress(codec Codec, p []byte) ([]byte, error) {
 	return nil, fmt.Errorf("unknown codec %d", codec)
 }
 
-// compressAsJava compresses p with the framing of Kafka's Java producer: snappy in xerial blocks, lz4
-// without a checksum, and zstd as a stream with neither a size nor a checksum. The framing decides
-// which of a broker's decoders runs.
+// compressAsJava compresses p with the framing of Kafka's Java producer: snappy in xerial blocks, lz4 without a checksum, and zstd as a
+// stream with neither a size nor a checksum. The framing decides which of a broker's decoders runs.
 func compressAsJava(codec Codec, p []byte) ([]byte, error) {
 	switch codec {
 	case CodecSnappy:

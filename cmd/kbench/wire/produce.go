@@ -73,8 +73,7 @@ type ProduceReader struct {
 	buf  []byte // the last response, which resp refers to
 }
 
-// NewProduceReader returns a reader for the responses to frames from NewProduceFrame on this
-// connection.
+// NewProduceReader returns a reader for the responses to frames from NewProduceFrame on this connection.
 func (c *Conn) NewProduceReader() (*ProduceReader, error) {
 	v, err := c.Version(int16(kmsg.Produce), minProduceVersion, maxProduceVersion)
 	if err != nil {

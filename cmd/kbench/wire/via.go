@@ -13,8 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 )
 
-// Via configures connections to brokers. The zero value is TCP without encryption or
-// authentication.
+// Via configures connections to brokers. The zero value is TCP without encryption or authentication.
 type Via struct {
 	// Connect opens a connection, with encryption if it is configured.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)

@@ -12,8 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Settle syncs the file system that holds the system's data, or all file systems if the directory
-// is unknown.
+// Settle syncs the file system that holds the system's data, or all file systems if the directory is unknown.
 func Settle(s *System) error {
 	if s.Dir == "" {
 		unix.Sync()
@@ -48,8 +47,7 @@ func holdsTopic(dir, topic string) (found bool) {
 	return found
 }
 
-// Evict drops the files under dir from the page cache, except dirty and mapped pages. It ignores
-// files that are deleted meanwhile.
+// Evict drops the files under dir from the page cache, except dirty and mapped pages. It ignores files that are deleted meanwhile.
 func Evict(dir string) error {
 	return filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 		var f *os.File

@@ -26,9 +26,8 @@ const maxAgain = 2
 // Setup is the run name of the integrity check of the setup commands.
 const Setup = "setup"
 
-// Exec runs a program and returns the JSON that it wrote. fault is set if the program reports a bad
-// result, such as failed records or a failed integrity check. err means that there is no result.
-// When ctx ends, the program is interrupted and its partial result is used.
+// Exec runs a program and returns the JSON that it wrote. fault is set if the program reports a bad result, such as failed records or a
+// failed integrity check. err means that there is no result. When ctx ends, the program is interrupted and its partial result is used.
 type Exec func(ctx context.Context, program []string) (result json.RawMessage, fault string, err error)
 
 // Options configure Compare.
@@ -56,10 +55,9 @@ type Options struct {
 	DeleteTopics func(s *System, topics []string)
 	// Evict drops the files of a directory from the page cache.
 	Evict func(dir string) error
-	// MaxOthers is the number of cores that other processes may use during a run; 0 is no limit. A
-	// disturbed run is repeated at most maxAgain times. The last attempt always counts, and its
-	// disturbance is reported. The limit does not apply to concurrent runs, which disturb each
-	// other on purpose.
+	// MaxOthers is the number of cores that other processes may use during a run; 0 is no limit. A disturbed run is repeated at most
+	// maxAgain times. The last attempt always counts, and its disturbance is reported. The limit does not apply to concurrent runs, which
+	// disturb each other on purpose.
 	MaxOthers float64
 	Progress  io.Writer // a line per run
 }
@@ -125,8 +123,7 @@ func (o *Options) counted() time.Duration {
 	return max(o.Duration, o.Scenario.Least)
 }
 
-// Check returns an error if a system lacks something that the scenario needs, or if a figure is
-// unknown.
+// Check returns an error if a system lacks something that the scenario needs, or if a figure is unknown.
 func (o *Options) Check() error {
 	if len(o.Systems) == 0 {
 		return fmt.Errorf("%w: no system was given", ErrSystem)
@@ -375,8 +372,7 @@ func verifiable(command scenario.Command) bool {
 	return !slices.Contains(command, "--codec") || strings.Contains(command.String(), "--driver real")
 }
 
-// topic returns a system's default topic. Systems on the same broker differ in their topic
-// configuration, so they must not share a topic.
+// topic returns a system's default topic. Systems on the same broker differ in their topic configuration, so they must not share a topic.
 func (c *comparison) topic(s *System) string {
 	name := c.Scenario.Name + "-" + s.Name
 	if c.Scenario.Temporary {

@@ -31,8 +31,7 @@ type System struct {
 	RemoteBrokers []string `json:"remote_brokers,omitempty"`
 	// Args are added to every command of kbench on this system.
 	Args []string `json:"args,omitempty"`
-	// Prime is the duration of each run in the unmeasured first round, for systems that need a
-	// longer warm-up; 0 uses Options.Prime.
+	// Prime is the duration of each run in the unmeasured first round, for systems that need a longer warm-up; 0 uses Options.Prime.
 	Prime time.Duration `json:"prime_ns,omitempty"`
 	// NoPasses skips the passes that warm a system up until it has settled, for systems without a JIT compiler.
 	NoPasses bool `json:"no_passes,omitempty"`

@@ -66,8 +66,7 @@ func (c *conn) look(req *kmsg.FetchRequest) (*kmsg.FetchResponse, records) {
 				p.HighWatermark, p.LastStableOffset, p.LogStartOffset = next, next, 0
 				if found.in == nil && at < size {
 					found = records{log, at, min(size-at, int64(min(rp.PartitionMaxBytes, req.MaxBytes)))}
-					// The records come last in the response, so their partition and topic must also
-					// be last.
+					// The records come last in the response, so their partition and topic must also be last.
 					resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: rt.Topic, Partitions: []kmsg.FetchResponseTopicPartition{p}})
 					continue
 				}
@@ -81,8 +80,7 @@ func (c *conn) look(req *kmsg.FetchRequest) (*kmsg.FetchResponse, records) {
 	return resp, found
 }
 
-// fetchTail follows the records of the last partition: the empty tag sections of the partition, the
-// topic and the response.
+// fetchTail follows the records of the last partition: the empty tag sections of the partition, the topic and the response.
 var fetchTail = []byte{0, 0, 0}
 
 // sendRecords sends the response, with the found records in its last partition.
@@ -103,8 +101,7 @@ func (c *conn) sendRecords(corr uint32, resp *kmsg.FetchResponse, found records)
 	left := int(found.length)
 	var sendErr error
 	err = raw.Write(func(fd uintptr) bool {
-		// The kernel holds the header back until the file data follows, so that both are sent
-		// together.
+		// The kernel holds the header back until the file data follows, so that both are sent together.
 		for len(c.out) > 0 && sendErr == nil {
 			var n int
 			if n, sendErr = unix.SendmsgN(int(fd), c.out, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL); sendErr == nil {

@@ -22,9 +22,8 @@ const (
 
 var errTooLarge = errors.New("batch is too large for one journal write")
 
-// journal makes batches durable by group commit. Each round takes the batches that arrived during
-// the previous round, overwrites preallocated blocks (with direct I/O if available), and calls
-// fdatasync once. The journal is never read.
+// journal makes batches durable by group commit. Each round takes the batches that arrived during the previous round, overwrites
+// preallocated blocks (with direct I/O if available), and calls fdatasync once. The journal is never read.
 type journal struct {
 	file *os.File
 	off  int64 // of the next round

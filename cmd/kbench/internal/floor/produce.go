@@ -10,8 +10,7 @@ import (
 // produceVersion is the only supported Produce version.
 const produceVersion = 9
 
-// produce appends one batch to one partition, as the raw driver requests. Requests with more
-// partitions, such as franz-go's, are rejected.
+// produce appends one batch to one partition, as the raw driver requests. Requests with more partitions, such as franz-go's, are rejected.
 func (c *conn) produce(corr uint32, body []byte) error {
 	r := &c.reader
 	r.Src = body

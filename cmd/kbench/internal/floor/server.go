@@ -22,8 +22,7 @@ const (
 	// writeBufferBytes is SO_SNDBUF, set to kserver's default. With bbr, auto-tuning doubles the
 	// CPU time per byte of sending a cached log; without bbr, it makes no difference.
 	writeBufferBytes = 256 << 10
-	// headBytes is the minimum size of a request header: key, version, correlation id and client id
-	// length.
+	// headBytes is the minimum size of a request header: key, version, correlation id and client id length.
 	headBytes = 10
 )
 

@@ -17,10 +17,9 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// Answers is the result of a minimal server that responds from the page cache: one thread, epoll,
-// default socket options, and a short header and one sendfile(2) per response. Like the raw driver,
-// its clients discard the bytes in the kernel and send the next request. It is the baseline for a
-// broker's CPU per GB.
+// Answers is the result of a minimal server that responds from the page cache: one thread, epoll, default socket options, and a short
+// header and one sendfile(2) per response. Like the raw driver, its clients discard the bytes in the kernel and send the next request. It
+// is the baseline for a broker's CPU per GB.
 type Answers struct {
 	Connections int `json:"connections"`
 	Bytes       int `json:"bytes"` // of one response
@@ -30,8 +29,7 @@ type Answers struct {
 	CPUPerGB float64 `json:"cpu_seconds_per_gb"`
 }
 
-// answerKinds are the measured cases: a large fetch and a 300 KB fetch, each with one client and
-// with many.
+// answerKinds are the measured cases: a large fetch and a 300 KB fetch, each with one client and with many.
 var answerKinds = []Answers{
 	{Connections: 1, Bytes: 1 << 20}, {Connections: 1, Bytes: 300_000}, {Connections: 16, Bytes: 1 << 20}, {Connections: 16, Bytes: 300_000},
 }

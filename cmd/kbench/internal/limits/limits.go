@@ -43,18 +43,15 @@ type Limits struct {
 	SyncedBytes float64 `json:"synced_bytes_per_second"`
 	// SendfileBytes is the rate from the page cache over loopback TCP to a reader that drops the bytes.
 	SendfileBytes float64 `json:"sendfile_bytes_per_second"`
-	// SendfileAnswers are the rates and the sender's CPU cost when the bytes are sent as responses
-	// to requests.
+	// SendfileAnswers are the rates and the sender's CPU cost when the bytes are sent as responses to requests.
 	SendfileAnswers []Answers `json:"sendfile_answers,omitempty"`
 	// CopyBytes is the rate of copying memory larger than the caches, one thread.
 	CopyBytes float64 `json:"copy_bytes_per_second"`
-	// RoundTrip is the median round-trip time of one byte over loopback TCP, between two blocking
-	// threads.
+	// RoundTrip is the median round-trip time of one byte over loopback TCP, between two blocking threads.
 	RoundTrip time.Duration `json:"round_trip_ns"`
 }
 
-// Measure measures each limit for about the given time. It temporarily uses up to about 1.2 GiB in
-// dir.
+// Measure measures each limit for about the given time. It temporarily uses up to about 1.2 GiB in dir.
 func Measure(ctx context.Context, dir string, each time.Duration) (*Limits, error) {
 	l := &Limits{Dir: dir}
 	parts := []struct {

@@ -14,8 +14,7 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// AtEnd selects what a consumer does when it has read the records that a partition had at the
-// start.
+// AtEnd selects what a consumer does when it has read the records that a partition had at the start.
 type AtEnd string
 
 // The values of AtEnd.
@@ -51,11 +50,9 @@ type ConsumeOptions struct {
 	Pause     Window
 	Incidents *Incidents
 
-	// Visit, when set, is called with every record, in order within a partition, from many goroutines. now is when
-	// the records arrived.
+	// Visit, when set, is called with every record, in order within a partition, from many goroutines. now is when the records arrived.
 	Visit func(worker int, partition int32, offset int64, value []byte, now int64) error `json:"-"`
-	// VisitorCounts means that the visitor counts records and latencies, so the consumers do not
-	// report to the meter.
+	// VisitorCounts means that the visitor counts records and latencies, so the consumers do not report to the meter.
 	VisitorCounts bool
 }
 

@@ -16,14 +16,12 @@ import (
 )
 
 const (
-	// The intervals of a member are shorter than a client's defaults, so that a group forms quickly
-	// and a short run includes commits.
+	// The intervals of a member are shorter than a client's defaults, so that a group forms quickly and a short run includes commits.
 	groupHeartbeat = 500 * time.Millisecond
 	groupCommit    = time.Second
 	groupMetadata  = 250 * time.Millisecond
 
-	// groupTimeout limits the wait for the assignments, which includes the creation of a new
-	// cluster's offsets topic.
+	// groupTimeout limits the wait for the assignments, which includes the creation of a new cluster's offsets topic.
 	groupTimeout = 3 * time.Minute
 	groupPoll    = 10 * time.Millisecond
 
@@ -44,9 +42,8 @@ type member struct {
 	assigned atomic.Int64 // number of partitions
 }
 
-// JoinGroups starts a classic consumer group of o.Consumers members under each name, and waits until
-// every member has its partitions. There must be at least as many partitions as members. The
-// members read from o.From, and never stop at o.To. The caller must close the groups.
+// JoinGroups starts a classic consumer group of o.Consumers members under each name, and waits until every member has its partitions. There
+// must be at least as many partitions as members. The members read from o.From, and never stop at o.To. The caller must close the groups.
 func JoinGroups(ctx context.Context, o *ConsumeOptions, names []string) (*Groups, error) {
 	clients, abandon := context.WithCancel(context.WithoutCancel(ctx))
 	g := &Groups{o: o, abandon: abandon}
@@ -71,8 +68,7 @@ func JoinGroups(ctx context.Context, o *ConsumeOptions, names []string) (*Groups
 	return g, nil
 }
 
-// denial returns the error of a member that lacks an ACL. It drops fetched records, so
-// the producers must not have started.
+// denial returns the error of a member that lacks an ACL. It drops fetched records, so the producers must not have started.
 func (g *Groups) denial() error {
 	for _, m := range g.members {
 		var noWait context.Context

@@ -10,8 +10,7 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// rawConsumer is one connection. Its partitions are divided into groups, each with one fetch in
-// flight.
+// rawConsumer is one connection. Its partitions are divided into groups, each with one fetch in flight.
 type rawConsumer struct {
 	o         *ConsumeOptions
 	m         *Meter
@@ -56,8 +55,7 @@ func newRawConsumer(ctx context.Context, o *ConsumeOptions, m *Meter, index int,
 	return c, nil
 }
 
-// visit passes on the records of one batch. It skips those before the partition's next offset,
-// because a fetch starts at a batch boundary.
+// visit passes on the records of one batch. It skips those before the partition's next offset, because a fetch starts at a batch boundary.
 func (c *rawConsumer) visit(partition int32, batch []byte) error {
 	p := c.positions[partition]
 	now := pace.Now()
@@ -72,8 +70,7 @@ func (c *rawConsumer) visit(partition int32, batch []byte) error {
 func (c *rawConsumer) run(ctx context.Context) error {
 	ctx, cancel := windowContext(ctx, c.m.Window)
 	defer cancel()
-	// The end of the run interrupts a pending read. If the deadline cannot be set, Close reports
-	// the cause.
+	// The end of the run interrupts a pending read. If the deadline cannot be set, Close reports the cause.
 	stop := context.AfterFunc(ctx, func() { _ = c.conn.SetDeadline(time.Now()) })
 	defer stop()
 	err := c.loop(ctx)

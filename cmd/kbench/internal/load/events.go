@@ -22,9 +22,8 @@ var (
 	}
 )
 
-// Events generates the JSON log events of an imaginary web shop: requests, queries and errors of
-// about 500 bytes on average. As in real logs, field names and a small vocabulary repeat, while ids,
-// times and measurements do not. Events belongs to one goroutine.
+// Events generates the JSON log events of an imaginary web shop: requests, queries and errors of about 500 bytes on average. As in real
+// logs, field names and a small vocabulary repeat, while ids, times and measurements do not. Events belongs to one goroutine.
 type Events struct {
 	rng *rand.Rand
 	now time.Time

@@ -66,8 +66,7 @@ func NewMeter(w Window, n int) *Meter {
 	return m
 }
 
-// Course returns the time series so far: the bytes and the maximum latency of each interval. It is
-// empty if the window is too long.
+// Course returns the time series so far: the bytes and the maximum latency of each interval. It is empty if the window is too long.
 func (m *Meter) Course() (bytes []int64, worst []time.Duration) {
 	for i := range m.course {
 		bytes = append(bytes, m.course[i].bytes.Load())
@@ -98,8 +97,7 @@ func (m *Meter) late(now int64, took int64) {
 	}
 }
 
-// Done counts n records with a total size of bytes. They were scheduled for due, accepted by the
-// client at sent, and acknowledged at now.
+// Done counts n records with a total size of bytes. They were scheduled for due, accepted by the client at sent, and acknowledged at now.
 func (m *Meter) Done(worker int, due, sent, now int64, n, bytes int64) {
 	m.Count(now, n, bytes)
 	m.late(now, now-due)
@@ -148,8 +146,7 @@ func (m *Meter) Fail(n int64, err error) {
 	m.errors[text] += n
 }
 
-// Unsent counts n records that were scheduled within the window but never passed to the client,
-// because it lagged.
+// Unsent counts n records that were scheduled within the window but never passed to the client, because it lagged.
 func (m *Meter) Unsent(n int64) { m.unsent.Add(n) }
 
 // Counts is what a Meter counted.

@@ -36,9 +36,8 @@ func NewPayload(size int, run uint64, stamp bool, random float64) *Payload {
 	return p
 }
 
-// NewLinesPayload returns a generator whose values are the non-empty lines of text, without their
-// line endings. Each producer sends them to each partition in order, from a line of its own, and
-// repeats them as needed. The payload keeps text.
+// NewLinesPayload returns a generator whose values are the non-empty lines of text, without their line endings. Each producer sends them to
+// each partition in order, from a line of its own, and repeats them as needed. The payload keeps text.
 func NewLinesPayload(text []byte, run uint64, stamp bool) (*Payload, error) {
 	p := &Payload{run: run, Stamped: stamp}
 	total := 0

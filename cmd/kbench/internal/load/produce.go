@@ -97,9 +97,8 @@ func ledgerStream(producer int, partition int32) integrity.Stream {
 	return integrity.Stream{Producer: uint32(producer), Partition: partition}
 }
 
-// ProduceReal runs o.Producers producers of the real driver until the window or ctx ends, and waits
-// for the outstanding responses. The meter needs o.Producers workers. It counts the records that fail or
-// stay unanswered; only a denial is also an error.
+// ProduceReal runs o.Producers producers of the real driver until the window or ctx ends, and waits for the outstanding responses. The
+// meter needs o.Producers workers. It counts the records that fail or stay unanswered; only a denial is also an error.
 func ProduceReal(ctx context.Context, o *ProduceOptions, m *Meter) error {
 	return RunAll(ctx, o.Producers, func(ctx context.Context, i int) error {
 		p, err := newKgoProducer(o, m, i)

@@ -16,9 +16,8 @@ import (
 // recordOverheadBytes is the size of a batch with one record, without the value.
 const recordOverheadBytes = 1024
 
-// transactionBackoff is the retry backoff while a producer's previous transaction is still
-// completing, as in Kafka's producer. franz-go refreshes its metadata before it retries, by default
-// at most every 5 seconds.
+// transactionBackoff is the retry backoff while a producer's previous transaction is still completing, as in Kafka's producer. franz-go
+// refreshes its metadata before it retries, by default at most every 5 seconds.
 const transactionBackoff = 100 * time.Millisecond
 
 type kgoProducer struct {
@@ -154,8 +153,7 @@ type places struct {
 	keys       *keys // nil without keys
 }
 
-// places returns an assigner that switches partitions after that many records, or after each record
-// with o.RoundRobin.
+// places returns an assigner that switches partitions after that many records, or after each record with o.RoundRobin.
 func (p *kgoProducer) places(each int) *places {
 	if p.o.RoundRobin {
 		each = 1

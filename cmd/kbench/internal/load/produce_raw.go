@@ -50,9 +50,8 @@ func (ps RawProducers) Run(ctx context.Context, m *Meter) error {
 	return RunAll(ctx, len(ps), func(ctx context.Context, i int) error { return ps[i].run(ctx, m) })
 }
 
-// rawProducer is one lane. Without a rate and with one link, a single goroutine writes and reads
-// (saturate). Otherwise one goroutine writes to the links round-robin, and each link has a
-// goroutine that reads responses.
+// rawProducer is one lane. Without a rate and with one link, a single goroutine writes and reads (saturate). Otherwise one goroutine writes
+// to the links round-robin, and each link has a goroutine that reads responses.
 type rawProducer struct {
 	o      *ProduceOptions
 	m      *Meter // set by run
@@ -139,8 +138,7 @@ func newRawLink(ctx context.Context, o *ProduceOptions, addr string) (*rawConn, 
 	return &rawConn{conn: conn, reader: reader, slots: make(chan struct{}, inFlight), flying: make(chan flight, inFlight)}, nil
 }
 
-// prepare encodes the frames. They are valid on every link, because all links go to the same
-// broker.
+// prepare encodes the frames. They are valid on every link, because all links go to the same broker.
 func (p *rawProducer) prepare() (err error) {
 	conn := p.links[0].conn
 	if p.o.Idempotent {
@@ -183,8 +181,7 @@ func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 	if err := p.setDeadline(pace.Wall(m.Window.End + int64(p.o.Drain))); err != nil {
 		return errors.Join(err, p.close())
 	}
-	// An interrupted run stops waiting for responses after interruptGrace. If the deadline cannot
-	// be set, Close reports the cause.
+	// An interrupted run stops waiting for responses after interruptGrace. If the deadline cannot be set, Close reports the cause.
 	stop := context.AfterFunc(ctx, func() { _ = p.setDeadline(time.Now().Add(interruptGrace)) })
 	defer stop()
 	var err error
@@ -204,9 +201,8 @@ func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 	return errors.Join(err, p.close())
 }
 
-// saturate keeps the pipeline of a link full until the window ends. It reads all available
-// responses, and sends as many new requests in one write. The client shares the machine with the
-// broker, and this way needs few system calls and no second goroutine.
+// saturate keeps the pipeline of a link full until the window ends. It reads all available responses, and sends as many new requests in one
+// write. The client shares the machine with the broker, and this way needs few system calls and no second goroutine.
 func (p *rawProducer) saturate(ctx context.Context, l *rawConn) error {
 	defer close(l.flying)
 	for corr := int32(0); ; {
@@ -341,8 +337,7 @@ func (p *rawProducer) patch(f *rawFrame, due int64) {
 	f.baseSeq = wire.NextSequence(f.baseSeq, p.count)
 }
 
-// receive reads a link's responses until the writer has closed flying and no request is
-// outstanding.
+// receive reads a link's responses until the writer has closed flying and no request is outstanding.
 func (p *rawProducer) receive(l *rawConn) error {
 	for f := range l.flying {
 		if err := p.answered(l, f); err != nil {

@@ -86,8 +86,7 @@ func (c *classic) join() error {
 	return c.sync(resp)
 }
 
-// sync sends the group's assignment if the member is the leader, and receives the member's own
-// assignment.
+// sync sends the group's assignment if the member is the leader, and receives the member's own assignment.
 func (c *classic) sync(joined *kmsg.JoinGroupResponse) error {
 	o := c.group.o
 	req := kmsg.NewPtrSyncGroupRequest()

@@ -27,8 +27,7 @@ const (
 	leaveEpoch = -1
 )
 
-// step sends a heartbeat. It has all fields when the member joins or has a new assignment, and is
-// minimal otherwise.
+// step sends a heartbeat. It has all fields when the member joins or has a new assignment, and is minimal otherwise.
 func (c *consumer) step() (pause time.Duration, err error) {
 	req := c.request(c.epoch)
 	if c.epoch == joinEpoch {

@@ -51,8 +51,7 @@ type Group struct {
 	reached chan int64 // gets the pace.Now at which the current rebalance has reached all members; nil after that
 }
 
-// holding is a member's assignment and its number, which is the classic generation or the member
-// epoch.
+// holding is a member's assignment and its number, which is the classic generation or the member epoch.
 type holding struct {
 	assignment int32
 	partitions []int32
@@ -86,8 +85,7 @@ func (g *Group) Join(ctx context.Context, n int) (time.Duration, error) {
 	})
 }
 
-// Leave removes the member that joined last, and returns the time until its partitions were
-// reassigned.
+// Leave removes the member that joined last, and returns the time until its partitions were reassigned.
 func (g *Group) Leave(ctx context.Context) (time.Duration, error) {
 	last := len(g.members) - 1
 	gone := g.members[last]
@@ -125,8 +123,7 @@ func (g *Group) Close() error {
 	return context.Cause(g.failed)
 }
 
-// changes applies a membership change, and waits until the resulting assignment has reached all
-// members.
+// changes applies a membership change, and waits until the resulting assignment has reached all members.
 func (g *Group) changes(ctx context.Context, change func()) (time.Duration, error) {
 	g.mu.Lock()
 	reached := make(chan int64, 1)
@@ -169,9 +166,8 @@ func (g *Group) holding(m *member, h holding, asked int64) {
 	}
 }
 
-// settled reports whether every member has the latest assignment, which is that of the member that
-// reported last. Each partition must belong to one member, and the members' partition counts must
-// differ by at most one.
+// settled reports whether every member has the latest assignment, which is that of the member that reported last. Each partition must
+// belong to one member, and the members' partition counts must differ by at most one.
 func (g *Group) settled(newest int32) bool {
 	if newest <= g.after {
 		return false

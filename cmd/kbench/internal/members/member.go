@@ -15,8 +15,7 @@ import (
 
 const (
 	dialTimeout = 10 * time.Second
-	// answerTimeout limits the wait for any response. The JoinGroup response arrives only when all
-	// members have joined.
+	// answerTimeout limits the wait for any response. The JoinGroup response arrives only when all members have joined.
 	answerTimeout = 2 * time.Minute
 	// readBuffer is sized for short responses; long ones bypass it.
 	readBuffer = 4 << 10

@@ -50,8 +50,7 @@ type Schedule struct {
 	Interval float64 // nanoseconds between events; 0 means every event is due at once
 }
 
-// Split returns the schedule of worker i of n. Together, the workers generate perSecond evenly
-// spaced events, beginning at start.
+// Split returns the schedule of worker i of n. Together, the workers generate perSecond evenly spaced events, beginning at start.
 func Split(start int64, perSecond float64, i, n int) Schedule {
 	if perSecond <= 0 {
 		return Schedule{Start: start}
@@ -83,9 +82,8 @@ func New(s Schedule, clock Clock) *Pacer { return &Pacer{schedule: s, clock: clo
 // maxSleep bounds one sleep, so that a cancelled run ends soon.
 const maxSleep = 20 * time.Millisecond
 
-// Wait waits until the next event is due, and returns the due time, from which latency counts. With
-// an interval of 0, that is the current time. It returns false if ctx has ended or the next event
-// is due at or after end.
+// Wait waits until the next event is due, and returns the due time, from which latency counts. With an interval of 0, that is the current
+// time. It returns false if ctx has ended or the next event is due at or after end.
 func (p *Pacer) Wait(ctx context.Context, end int64) (due int64, ok bool) {
 	if p.schedule.Interval == 0 {
 		now := p.clock.Now()
@@ -116,9 +114,8 @@ func (p *Pacer) Left(end int64) int64 {
 	return max(0, int64(math.Ceil(float64(end-p.schedule.Start)/p.schedule.Interval))-p.next)
 }
 
-// ThreadClock is the real clock, and sleeps with the kernel's precision. Go's own timers round up to
-// about a millisecond when the process is idle, which would show in every latency. LockThread
-// returns one.
+// ThreadClock is the real clock, and sleeps with the kernel's precision. Go's own timers round up to about a millisecond when the process
+// is idle, which would show in every latency. LockThread returns one.
 type ThreadClock struct{ raised bool }
 
 // maxProcs is the most that LockThread raises GOMAXPROCS to.
@@ -126,10 +123,9 @@ const maxProcs = 256
 
 var procsMu sync.Mutex
 
-// LockThread locks the calling goroutine to its thread, which then exits with the goroutine, and
-// minimizes the thread's timer slack. It also raises GOMAXPROCS by one, until Release. A thread that
-// sleeps in the kernel keeps its P until the scheduler retakes it, which can take 10 ms in a mostly idle
-// process. With as many producers as CPUs, the consumers would otherwise run only once every 10 ms.
+// LockThread locks the calling goroutine to its thread, which then exits with the goroutine, and minimizes the thread's timer slack. It
+// also raises GOMAXPROCS by one, until Release. A thread that sleeps in the kernel keeps its P until the scheduler retakes it, which can
+// take 10 ms in a mostly idle process. With as many producers as CPUs, the consumers would otherwise run only once every 10 ms.
 func LockThread() ThreadClock {
 	runtime.LockOSThread()
 	procsMu.Lock()

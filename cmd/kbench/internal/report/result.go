@@ -74,11 +74,9 @@ type Result struct {
 	WholeMachine *Cost               `json:"whole_machine,omitempty"`
 	Lateness     *Lateness           `json:"lateness,omitempty"`
 	CPUQuota     *machine.Throttling `json:"cpu_quota,omitempty"` // of this process, if it has one
-	// OtherCores is the CPU usage of everything except broker and client, in cores. It includes
-	// kernel threads.
+	// OtherCores is the CPU usage of everything except broker and client, in cores. It includes kernel threads.
 	OtherCores *float64 `json:"other_cores,omitempty"`
-	// StolenPercent is the percentage of CPU time that the hypervisor took from the machine (steal
-	// time).
+	// StolenPercent is the percentage of CPU time that the hypervisor took from the machine (steal time).
 	StolenPercent float64           `json:"stolen_percent"`
 	BusyPercent   float64           `json:"busy_percent"` // of the machine's CPU time, used by anything or stolen
 	Limits        *limits.Limits    `json:"limits,omitempty"`
@@ -95,11 +93,9 @@ type Flow struct {
 	TargetRate       float64 `json:"target_rate,omitempty"` // records per second asked for; 0 is as fast as possible
 	Failed           int64   `json:"failed"`
 	Unsent           int64   `json:"unsent"` // scheduled but never sent, because the client lagged too far
-	// Latency is from the due time to the acknowledgement (produce), or the duration of a Fetch
-	// request (consume).
+	// Latency is from the due time to the acknowledgement (produce), or the duration of a Fetch request (consume).
 	Latency latency.Summary `json:"latency"`
-	// Service counts from the time that the client accepted the record. The difference to Latency
-	// is the client's own lag.
+	// Service counts from the time that the client accepted the record. The difference to Latency is the client's own lag.
 	Service *latency.Summary `json:"service,omitempty"`
 	// Series is the time series of the measured window; nil if the window has no fixed end.
 	Series *Series          `json:"series,omitempty"`
@@ -116,21 +112,17 @@ type Transactions struct {
 	Errors    map[string]int64 `json:"errors,omitempty"`
 }
 
-// Rebalances holds the results of one consumer group's rebalances. Each is caused by one member
-// joining or leaving.
+// Rebalances holds the results of one consumer group's rebalances. Each is caused by one member joining or leaving.
 type Rebalances struct {
 	Protocol string        `json:"protocol"` // classic or consumer
 	Members  int           `json:"members"`
 	Formed   time.Duration `json:"formed_ns"` // from the first request until all members had partitions
-	// Latency is from the request of the member that joined or left until all members had their new
-	// assignment.
+	// Latency is from the request of the member that joined or left until all members had their new assignment.
 	Latency latency.Summary `json:"latency"`
-	// Waits are the times from a member's request to its new assignment: from JoinGroup to the
-	// SyncGroup response, or the duration of the heartbeat that returned it. Latency also includes
-	// the time until the members send these requests.
+	// Waits are the times from a member's request to its new assignment: from JoinGroup to the SyncGroup response, or the duration of the
+	// heartbeat that returned it. Latency also includes the time until the members send these requests.
 	Waits latency.Summary `json:"waits"`
-	// BrokerCPUSeconds is the broker's CPU time per rebalance, including the heartbeats of all
-	// members.
+	// BrokerCPUSeconds is the broker's CPU time per rebalance, including the heartbeats of all members.
 	BrokerCPUSeconds float64 `json:"broker_cpu_seconds,omitempty"`
 }
 
@@ -174,8 +166,7 @@ type Series struct {
 	Worst    []time.Duration `json:"worst_ns"` // maximum latency in each interval; 0 without responses
 }
 
-// Cost is what a process used during the measured window. Result.CostBase says which bytes and
-// records divide it.
+// Cost is what a process used during the measured window. Result.CostBase says which bytes and records divide it.
 type Cost struct {
 	PID             int     `json:"pid,omitempty"`
 	CPUSeconds      float64 `json:"cpu_seconds"`
@@ -216,8 +207,7 @@ func (c *Cost) CompilerShare() float64 {
 	return min(1, c.CompilerSeconds/c.CPUSeconds)
 }
 
-// CostBase returns what the costs are divided by, and its name. If a run produces, each record counts
-// once, however often it is consumed.
+// CostBase returns what the costs are divided by, and its name. If a run produces, each record counts once, however often it is consumed.
 func (r *Result) CostBase() (name string, bytes, records int64) {
 	switch {
 	case r.Compaction != nil:
@@ -291,9 +281,8 @@ type Machine struct {
 	CPUs        int    `json:"cpus"`
 	MemoryBytes int64  `json:"memory_bytes"`
 	Go          string `json:"go"`
-	// Congestion is the TCP congestion control algorithm. A pacing algorithm such as bbr sets a
-	// timer per packet if it underestimates the loopback's bandwidth, which affects a broker's CPU
-	// cost per byte.
+	// Congestion is the TCP congestion control algorithm. A pacing algorithm such as bbr sets a timer per packet if it underestimates the
+	// loopback's bandwidth, which affects a broker's CPU cost per byte.
 	Congestion string `json:"tcp_congestion_control,omitempty"`
 }
 
