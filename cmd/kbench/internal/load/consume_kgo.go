@@ -69,11 +69,7 @@ func (o *ConsumeOptions) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	if o.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	client, err := o.Via.NewClient(o.Brokers, o.ClientID, opts...)
-	if err != nil {
-		return nil, fmt.Errorf("consumer: %w", err)
-	}
-	return client, nil
+	return o.Via.NewClient(o.Brokers, o.ClientID, opts...)
 }
 
 // poll consumes until ctx or the window ends, or no position is left.

@@ -34,13 +34,7 @@ type kgoProducer struct {
 }
 
 func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error) {
-	acks := kgo.AllISRAcks()
-	switch o.Acks {
-	case 0:
-		acks = kgo.NoAck()
-	case 1:
-		acks = kgo.LeaderAck()
-	}
+	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}[o.Acks]
 	batchBytes := max(o.BatchBytes, o.Payload.Largest+recordOverheadBytes)
 	opts := []kgo.Opt{
 		kgo.DefaultProduceTopic(o.Topic),
