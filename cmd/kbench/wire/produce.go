@@ -73,8 +73,7 @@ type ProduceReader struct {
 	buf  []byte // the last response, which resp refers to
 }
 
-// NewProduceReader returns a reader for the responses to frames from NewProduceFrame on this
-// connection.
+// NewProduceReader returns a reader for the responses to frames from NewProduceFrame on this connection.
 func (c *Conn) NewProduceReader() (*ProduceReader, error) {
 	v, err := c.Version(int16(kmsg.Produce), minProduceVersion, maxProduceVersion)
 	if err != nil {
@@ -99,7 +98,7 @@ func (r *ProduceReader) Next() (ProduceResult, error) {
 	}
 	r.buf = body
 	if r.resp.IsFlexible() {
-		if body, err = skipTags(body); err != nil {
+		if body, err = r.c.skipTags(body); err != nil {
 			return ProduceResult{}, err
 		}
 	}

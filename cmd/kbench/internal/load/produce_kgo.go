@@ -16,9 +16,8 @@ import (
 // recordOverheadBytes is the size of a batch with one record, without the value.
 const recordOverheadBytes = 1024
 
-// transactionBackoff is the retry backoff while a producer's previous transaction is still
-// completing, as in Kafka's producer. franz-go refreshes its metadata before it retries, by default
-// at most every 5 seconds.
+// transactionBackoff is the retry backoff while a producer's previous transaction is still completing, as in Kafka's producer. franz-go
+// refreshes its metadata before it retries, by default at most every 5 seconds.
 const transactionBackoff = 100 * time.Millisecond
 
 type kgoProducer struct {
@@ -35,17 +34,9 @@ type kgoProducer struct {
 }
 
 func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error) {
-	acks := kgo.AllISRAcks()
-	switch o.Acks {
-	case 0:
-		acks = kgo.NoAck()
-	case 1:
-		acks = kgo.LeaderAck()
-	}
-	batchBytes := max(o.BatchBytes, o.Payload.Largest()+recordOverheadBytes)
+	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}[o.Acks]
+	batchBytes := max(o.BatchBytes, o.Payload.Largest+recordOverheadBytes)
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(o.Brokers...),
-		kgo.ClientID(o.ClientID),
 		kgo.DefaultProduceTopic(o.Topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RequiredAcks(acks),
@@ -53,7 +44,6 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 		kgo.ProducerBatchMaxBytes(int32(batchBytes)),
 		kgo.ProducerLinger(o.Linger),
 		kgo.MaxBufferedRecords(o.Buffered),
-		kgo.DisableClientMetrics(),
 		kgo.WithHooks(o.Incidents),
 	}
 	if !o.Idempotent {
@@ -64,7 +54,7 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 		opts = append(opts, kgo.TransactionalID(fmt.Sprintf("%s-%d", o.TransactionalID, o.TopicIndex*o.Producers+index)),
 			kgo.MetadataMinAge(transactionBackoff))
 	}
-	client, err := kgo.NewClient(append(opts, o.Via.Options()...)...)
+	client, err := o.Via.NewClient(o.Brokers, o.ClientID, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("producer: %w", err)
 	}
@@ -157,8 +147,7 @@ type places struct {
 	keys       *keys // nil without keys
 }
 
-// places returns an assigner that switches partitions after that many records, or after each record
-// with o.RoundRobin.
+// places returns an assigner that switches partitions after that many records, or after each record with o.RoundRobin.
 func (p *kgoProducer) places(each int) *places {
 	if p.o.RoundRobin {
 		each = 1

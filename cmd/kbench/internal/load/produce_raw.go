@@ -50,9 +50,8 @@ func (ps RawProducers) Run(ctx context.Context, m *Meter) error {
 	return RunAll(ctx, len(ps), func(ctx context.Context, i int) error { return ps[i].run(ctx, m) })
 }
 
-// rawProducer is one lane. Without a rate and with one link, a single goroutine writes and reads
-// (saturate). Otherwise one goroutine writes to the links round-robin, and each link has a
-// goroutine that reads responses.
+// rawProducer is one lane. Without a rate and with one link, a single goroutine writes and reads (saturate). Otherwise one goroutine writes
+// to the links round-robin, and each link has a goroutine that reads responses.
 type rawProducer struct {
 	o      *ProduceOptions
 	m      *Meter // set by run
@@ -139,8 +138,7 @@ func newRawLink(ctx context.Context, o *ProduceOptions, addr string) (*rawConn, 
 	return &rawConn{conn: conn, reader: reader, slots: make(chan struct{}, inFlight), flying: make(chan flight, inFlight)}, nil
 }
 
-// prepare encodes the frames. They are valid on every link, because all links go to the same
-// broker.
+// prepare encodes the frames. They are valid on every link, because all links go to the same broker.
 func (p *rawProducer) prepare() (err error) {
 	conn := p.links[0].conn
 	if p.o.Idempotent {
@@ -183,8 +181,7 @@ func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 	if err := p.setDeadline(pace.Wall(m.Window.End + int64(p.o.Drain))); err != nil {
 		return errors.Join(err, p.close())
 	}
-	// An interrupted run stops waiting for responses after interruptGrace. If the deadline cannot
-	// be set, Close reports the cause.
+	// An interrupted run stops waiting for responses after interruptGrace. If the deadline cannot be set, Close reports the cause.
 	stop := context.AfterFunc(ctx, func() { _ = p.setDeadline(time.Now().Add(interruptGrace)) })
 	defer stop()
 	var err error
@@ -204,9 +201,8 @@ func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 	return errors.Join(err, p.close())
 }
 
-// saturate keeps the pipeline of a link full until the window ends. It reads all available
-// responses, and sends as many new requests in one write. The client shares the machine with the
-// broker, and this way needs few system calls and no second goroutine.
+// saturate keeps the pipeline of a link full until the window ends. It reads all available responses, and sends as many new requests in one
+// write. The client shares the machine with the broker, and this way needs few system calls and no second goroutine.
 func (p *rawProducer) saturate(ctx context.Context, l *rawConn) error {
 	defer close(l.flying)
 	for corr := int32(0); ; {
@@ -255,20 +251,18 @@ func (p *rawProducer) exchange(ctx context.Context) error {
 	})
 }
 
-func (p *rawProducer) setDeadline(t time.Time) error {
-	var errs []error
+func (p *rawProducer) setDeadline(t time.Time) (err error) {
 	for _, l := range p.links {
-		errs = append(errs, l.conn.SetDeadline(t))
+		err = errors.Join(err, l.conn.SetDeadline(t))
 	}
-	return errors.Join(errs...)
+	return err
 }
 
-func (p *rawProducer) close() error {
-	var errs []error
+func (p *rawProducer) close() (err error) {
 	for _, l := range p.links {
-		errs = append(errs, l.conn.Close())
+		err = errors.Join(err, l.conn.Close())
 	}
-	return errors.Join(errs...)
+	return err
 }
 
 // send returns the number of batches of its schedule that it has not sent.
@@ -323,7 +317,7 @@ func (p *rawProducer) next(corr int32, due int64) (*rawFrame, flight) {
 // patch updates a frame: its stamps and base sequence, if enabled, and then its checksum.
 func (p *rawProducer) patch(f *rawFrame, due int64) {
 	stream := ledgerStream(p.lane.worker, f.Partition)
-	if p.o.Payload.Stamped() {
+	if p.o.Payload.Stamped {
 		for i := range p.count {
 			p.o.Payload.Restamp(f.Batch.Value(i), integrity.Stamp{
 				Producer: stream.Producer, Partition: f.Partition, Sequence: f.stampSeq + int64(i), Time: due,
@@ -333,7 +327,7 @@ func (p *rawProducer) patch(f *rawFrame, due int64) {
 	if p.o.Idempotent {
 		f.Batch.SetProducer(p.id, p.epoch, f.baseSeq)
 	}
-	if p.o.Payload.Stamped() || p.o.Idempotent {
+	if p.o.Payload.Stamped || p.o.Idempotent {
 		f.Batch.Seal()
 	}
 	if p.o.Ledger != nil {
@@ -343,8 +337,7 @@ func (p *rawProducer) patch(f *rawFrame, due int64) {
 	f.baseSeq = wire.NextSequence(f.baseSeq, p.count)
 }
 
-// receive reads a link's responses until the writer has closed flying and no request is
-// outstanding.
+// receive reads a link's responses until the writer has closed flying and no request is outstanding.
 func (p *rawProducer) receive(l *rawConn) error {
 	for f := range l.flying {
 		if err := p.answered(l, f); err != nil {

@@ -15,8 +15,7 @@ import (
 
 const (
 	dialTimeout = 10 * time.Second
-	// answerTimeout limits the wait for any response. The JoinGroup response arrives only when all
-	// members have joined.
+	// answerTimeout limits the wait for any response. The JoinGroup response arrives only when all members have joined.
 	answerTimeout = 2 * time.Minute
 	// readBuffer is sized for short responses; long ones bypass it.
 	readBuffer = 4 << 10
@@ -61,9 +60,7 @@ func (m *member) live() {
 }
 
 func (m *member) follow() error {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
+	for timer := time.NewTimer(0); ; {
 		select {
 		case <-m.leave:
 			return m.protocol.quit()
