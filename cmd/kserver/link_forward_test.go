@@ -80,7 +80,7 @@ func TestPromotionUnderLoad(t *testing.T) {
 	t.Parallel()
 	source, address, _ := linkSource(t)
 	endpoint := "http://" + testport.Address(t)
-	u, _ := serveWith(t, "metrics.listeners", endpoint)
+	u, _ := serveWith(t, "log.dirs", t.TempDir(), "metrics.listeners", endpoint)
 	_, target, _ := strings.Cut(u.environ[0], "=")
 	u.run(exitOK, words("link create prod --topics .* --forward orders --source "+address)...)
 	u.awaitMirrored(6)
