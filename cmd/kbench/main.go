@@ -59,7 +59,11 @@ func run(ctx context.Context, root *cobra.Command, args []string) error {
 		fmt.Fprintf(root.ErrOrStderr(), "kbench: warning: %s; the last value applies\n", r)
 	}
 	root.SetArgs(args)
-	return root.ExecuteContext(ctx)
+	err := root.ExecuteContext(ctx)
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		return fmt.Errorf("interrupted: %w", err)
+	}
+	return err
 }
 
 func exitCode(err error) int {

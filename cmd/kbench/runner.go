@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 
@@ -60,9 +59,7 @@ func (o *commonOptions) once(cmd *cobra.Command, c check) error {
 // conclude prints and writes the result of a command, and returns its error.
 func (o *commonOptions) conclude(cmd *cobra.Command, out outcome) error {
 	r := out.Result
-	if r == nil && errors.Is(out.err, context.Canceled) {
-		return fmt.Errorf("interrupted, and there is no partial result: %w", out.err)
-	} else if r == nil {
+	if r == nil {
 		return out.err
 	}
 	r.Command, r.Args, r.Labels, r.Warnings = cmd.Name(), os.Args[1:], o.labels, slices.Concat(o.warnings, r.Warnings)
