@@ -54,11 +54,26 @@ func (g *joiningGroup) abandoned(now time.Time) bool { return now.Sub(g.triedAt)
 // Admit calls done with nil when a member may join a group, or else with a retriable error. topics is the member's subscription,
 // or empty if that is not known.
 func (m *Manager) Admit(name string, topics []string, done func(*protocol.Error)) {
+	m.check(done, func(t *serial.Task) *protocol.Error { return m.admit(t, name, topics) })
+}
+
+// AdmitHeartbeat is Admit for a member that keeps its subscription, which a new mirror may match.
+func (m *Manager) AdmitHeartbeat(name string, done func(*protocol.Error)) {
+	m.check(done, func(t *serial.Task) *protocol.Error {
+		if !serial.Await(t, func(done func(bool)) { m.cfg.Groups.MayGetMirror(name, done) }) {
+			return nil
+		}
+		return m.admit(t, name, nil)
+	})
+}
+
+// check passes the result of admit to done. Without a link, every member is admitted at once.
+func (m *Manager) check(done func(*protocol.Error), admit func(*serial.Task) *protocol.Error) {
 	if !m.image().HasLinks() || planted.Is(planted.MirrorAdmitsMembers) {
 		done(nil)
 		return
 	}
-	m.post(func() { m.requests.Go(func(t *serial.Task) { done(m.admit(t, name, topics)) }) })
+	m.post(func() { m.requests.Go(func(t *serial.Task) { done(admit(t)) }) })
 }
 
 func (m *Manager) admit(t *serial.Task, name string, topics []string) *protocol.Error {

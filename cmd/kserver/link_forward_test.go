@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -447,6 +449,38 @@ func TestAMemberOfALocalTopicWaitsForAMirror(t *testing.T) {
 				}
 				return nil
 			})
+		})
+	}
+}
+
+func TestASubscriptionOlderThanTheMirrorWaits(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string][]kgo.Opt{
+		"classic":  nil,
+		"consumer": {kgo.ServerSideBalancer()},
+		"pattern":  {kgo.ServerSideBalancer(), kgo.ConsumeRegex()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source, address, _ := linkSource(t)
+			old, readThere := member(t, address)
+			expectOffsets(t, readThere, 0, 1, 2)
+			if err := old.CommitUncommittedOffsets(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			u, _ := serveWith(t, "log.dirs", t.TempDir(), "group.consumer.min.heartbeat.interval.ms", "100",
+				"group.consumer.heartbeat.interval.ms", "100")
+			_, target, _ := strings.Cut(u.environ[0], "=")
+			u.run(exitOK, words("topic create own")...)
+			topics := []kgo.Opt{kgo.ConsumeTopics("own", "orders"), kgo.MetadataMinAge(time.Second / 10), kgo.MetadataMaxAge(time.Second)}
+			_, readHere := member(t, target, slices.Concat(options, topics)...)
+			u.awaitOutput("Stable", words("group describe billing")...)
+
+			u.run(exitOK, words("link create prod --topics orders --source "+address)...)
+			u.awaitOutput("it still has members at the source", words("group describe billing")...)
+			old.Close()
+			source.run(exitOK, words("produce orders -v d")...)
+			expectOffsets(t, readHere, 3)
 		})
 	}
 }

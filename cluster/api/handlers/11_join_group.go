@@ -24,7 +24,7 @@ func handle11JoinGroup(b *Broker, r *Request) {
 	client := groupClient(r)
 	join := func() { b.Groups.JoinGroup(client, req, func(resp *kmsg.JoinGroupResponse) { r.Reply(resp) }) }
 	if topics, consumes := group.Subscription(req); consumes { // also a known member may have a new topic
-		subscriber{req.Group, topics, joinRefusal}.admit(b, r, join)
+		b.Links.Admit(req.Group, topics, ifAdmitted(r, joinRefusal, join))
 	} else {
 		join()
 	}

@@ -26,15 +26,16 @@ func handle68ConsumerGroupHeartbeat(b *Broker, r *Request) {
 	heartbeat := func() {
 		b.Groups.ConsumerGroupHeartbeat(client, req, func(resp *kmsg.ConsumerGroupHeartbeatResponse) { r.Reply(resp) })
 	}
+	admitted := ifAdmitted(r, consumerRefusal, heartbeat)
 	switch {
 	case req.MemberEpoch < 0:
 		heartbeat()
 	case req.SubscribedTopicRegex != nil && *req.SubscribedTopicRegex != "":
-		subscriber{req.Group, nil, consumerRefusal}.admit(b, r, heartbeat)
+		b.Links.Admit(req.Group, nil, admitted)
 	case len(req.SubscribedTopicNames) > 0:
-		subscriber{req.Group, req.SubscribedTopicNames, consumerRefusal}.admit(b, r, heartbeat)
+		b.Links.Admit(req.Group, req.SubscribedTopicNames, admitted)
 	default:
-		heartbeat()
+		b.Links.AdmitHeartbeat(req.Group, admitted)
 	}
 }
 

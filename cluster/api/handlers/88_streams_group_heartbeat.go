@@ -38,10 +38,13 @@ func handle88StreamsGroupHeartbeat(b *Broker, r *Request) {
 	heartbeat := func() {
 		b.Groups.StreamsGroupHeartbeat(client, req, func(resp *kmsg.StreamsGroupHeartbeatResponse) { r.Reply(resp) })
 	}
-	if req.MemberEpoch == 0 {
-		subscriber{req.Group, nil, streamsRefusal}.admit(b, r, heartbeat)
-	} else {
+	switch admitted := ifAdmitted(r, streamsRefusal, heartbeat); {
+	case req.MemberEpoch < 0:
 		heartbeat()
+	case req.MemberEpoch == 0:
+		b.Links.Admit(req.Group, nil, admitted)
+	default:
+		b.Links.AdmitHeartbeat(req.Group, admitted)
 	}
 }
 

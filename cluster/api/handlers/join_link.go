@@ -6,20 +6,14 @@ import (
 	"kserver/protocol"
 )
 
-// subscriber is a consumer that joins a group, or may change its subscription. topics is its subscription, or empty if that is not known.
-type subscriber struct {
-	group  string
-	topics []string
-	refuse func(protocol.ErrorCode, *string) kmsg.Response
-}
-
-// admit calls join, unless a cluster link finds the group in use at its source. The request must be asynchronous.
-func (m subscriber) admit(b *Broker, r *Request, join func()) {
-	b.Links.Admit(m.group, m.topics, func(err *protocol.Error) {
+// ifAdmitted returns what a cluster link calls with its verdict on a member of a group: it refuses the request, or calls serve.
+// The request must be asynchronous.
+func ifAdmitted(r *Request, refusal func(protocol.ErrorCode, *string) kmsg.Response, serve func()) func(*protocol.Error) {
+	return func(err *protocol.Error) {
 		if err != nil {
-			r.Reply(m.refuse(err.Code, new(err.Text())))
+			r.Reply(refusal(err.Code, new(err.Text())))
 		} else {
-			join()
+			serve()
 		}
-	})
+	}
 }

@@ -26,6 +26,7 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	if err != nil {
 		return nil, err
 	}
+	epoch := g.epoch
 	resubscribed, err := s.updateConsumer(ev, g, m, client, req, nil)
 	if err != nil {
 		return nil, err
@@ -35,8 +36,12 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	times := s.cfg.Times(KindConsumer, g.id)
 	g.awaitHeartbeat(ev, m, times.Session, s.consumerFence(g))
 	s.refreshPatterns(ev, g, client)
-	if err := s.assignConsumers(ev, g); err != nil {
-		return nil, err
+	// A mirror that this heartbeat has found is left to the next one, which its link checks first.
+	foundMirror := !resubscribed && g.epoch != epoch && s.mayGetMirror(g)
+	if !foundMirror {
+		if err := s.assignConsumers(ev, g); err != nil {
+			return nil, err
+		}
 	}
 	before, owned := m.assigned, ownedPartitions(req.Topics)
 	if err := s.reconcile(ev, g, m, owned, resubscribed); err != nil {

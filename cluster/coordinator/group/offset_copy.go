@@ -87,10 +87,11 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 	changed := map[offsetKey]*committedOffset{}
 	var topic TopicInfo
 	var mirroring Mirroring
+	var assigned bool
 	for _, o := range from.Offsets {
 		if o.Topic != topic.Name {
 			topic, _ = s.cfg.Topics.TopicByName(o.Topic)
-			mirroring = s.cfg.Mirroring(o.Topic)
+			mirroring, assigned = s.cfg.Mirroring(o.Topic), s.reads(g, topic)
 		}
 		old := s.offsets[from.Group].get(o.Topic, o.Partition)
 		if old != nil && old.predates(topic, mirroring) {
@@ -107,7 +108,7 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 			}
 			old, changed[key] = &shown, &shown
 		}
-		read := g != nil && !g.isEmpty() && g.subscribes(o.Topic) || s.pending.hasOffset(from.Group, o.Topic, o.Partition)
+		read := assigned || s.pending.hasOffset(from.Group, o.Topic, o.Partition)
 		switch {
 		case mirroring.UntilMs != math.MaxInt64:
 			result.Code = protocol.UnknownTopicOrPartition
@@ -187,11 +188,11 @@ func (c *Coordinator) Presence(id string, done func(Presence)) {
 	c.do(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
 		g := s.groups[id]
 		classic, _ := g.(*classicGroup)
-		reads := g != nil && g.size() > 0 && (classic == nil || classic.subscribedKnown)
+		known := classic == nil || classic.subscribedKnown
 		var found Presence
 		for name, partitions := range s.offsets[id] {
 			topic, _ := s.cfg.Topics.TopicByName(name)
-			mirroring, copied, own := s.cfg.Mirroring(name), false, reads && g.subscribes(name)
+			mirroring, copied, own := s.cfg.Mirroring(name), false, known && s.reads(g, topic)
 			for _, o := range partitions {
 				if !o.predates(topic, mirroring) {
 					copied, own = copied || o.copied, own || !o.copied

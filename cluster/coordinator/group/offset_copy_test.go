@@ -104,6 +104,20 @@ func TestLateCopyReplacesNothing(t *testing.T) {
 	})
 }
 
+// A subscription may be older than the mirror.
+func TestCopyYieldsOnlyToAnAssignment(t *testing.T) {
+	for assignment, want := range map[string]int64{"has+u-0": 6, "has+u-0+t-0": 5, "unreadable": 5} {
+		withCopier(t, func(c *copier) {
+			c.copy(5, 0)
+			c.do("join a client=a proto=(range:sub+t+u) v=3")
+			c.do("advance 3s")
+			c.do("sync a member=a-1 gen=1 assign=(a-1:" + assignment + ")")
+			c.copy(6, 0)
+			c.expect(want)
+		})
+	}
+}
+
 func TestCopyIsLoweredToTheCut(t *testing.T) {
 	withCopier(t, func(c *copier) {
 		c.copy(500, 0)

@@ -79,11 +79,14 @@ func newStreamsGroup(id string) *streamsGroup {
 
 // state returns the group state as ListGroups shows it.
 func (g *streamsGroup) state() string {
-	if len(g.members) > 0 && (g.topology == nil || g.topology.Epoch != g.validated) {
+	if len(g.members) > 0 && !g.ready() {
 		return "NotReady"
 	}
 	return g.modernGroup.state()
 }
+
+// ready reports whether the topology's topics were ready at the last group epoch bump. Until then, no member gets a task.
+func (g *streamsGroup) ready() bool { return g.topology != nil && g.topology.Epoch == g.validated }
 
 // current returns m's epochs, state and tasks as a streams.Current, for reconciliation.
 func (m *streamsMember) current() streams.Current {
