@@ -20,6 +20,8 @@ const (
 	batchOverhead = 512
 	// maxForwardLag is how far a mirror may be behind its source, and still forward. An acknowledgement takes that long.
 	maxForwardLag = 10 * time.Second
+	// maxStartWait is how long a batch waits for a new leader's first response from the source.
+	maxStartWait = 2 * time.Second
 	// A request's timeout counts within these limits. Kafka ignores it unless acks is all, so some clients send 0.
 	minForwardTimeout, maxForwardTimeout = time.Second, 30 * time.Second
 )
@@ -65,6 +67,7 @@ func failure(err *protocol.Error) Outcome {
 
 // forwardRequest is a call of Forward.
 type forwardRequest struct {
+	began   time.Time
 	pending int
 	done    func()
 }
@@ -81,7 +84,7 @@ func (m *Manager) Forward(batches []*Batch, timeout time.Duration, done func(lef
 	timeout = min(max(timeout, minForwardTimeout), maxForwardTimeout)
 	m.post(func() {
 		began, timer := m.now(), serial.Timer{Clock: m.cfg.Clock, Executor: m.requests.Executor}
-		request := &forwardRequest{pending: len(batches), done: func() {
+		request := &forwardRequest{began: began, pending: len(batches), done: func() {
 			timer.Stop()
 			done(max(timeout-m.now().Sub(began), minForwardTimeout))
 		}}
@@ -122,10 +125,11 @@ func (m *Manager) dispatch(b *Batch) {
 		p = b.link.ledByID[b.Partition.ID()]
 	}
 	state, current := &forwarding{}, false
+	mayWait := b.link != nil && b.link.State == operations.LinkActive && m.now().Sub(b.request.began).Abs() < maxStartWait
 	if p != nil {
-		state, current = &p.forwarding, p.of.forwards && p.isCurrent(m.nowMs())
+		state, current, mayWait = &p.forwarding, p.of.forwards && p.isCurrent(m.nowMs()), mayWait && p.problem == nil
 	}
-	switch verdict := state.decide(b.Partition.Leadership().Mirror.State, current, m.now()); {
+	switch verdict := state.decide(b.Partition.Leadership().Mirror.State, current, mayWait, m.now()); {
 	case verdict == holdBatch:
 		m.hold(b)
 	case verdict == appendHere:

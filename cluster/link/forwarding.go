@@ -51,14 +51,15 @@ type forwarding struct {
 // offsetRange is the offsets from first to next, exclusive.
 type offsetRange struct{ first, next int64 }
 
-// decide returns the verdict for a batch. current means that the mirror would get it back soon.
-func (f *forwarding) decide(state operations.MirrorState, current bool, now time.Time) verdict {
-	switch {
+// decide returns the verdict for a batch. current means that the mirror would get it back soon, and mayWait that the batch may
+// wait for the leader's first response from the source. After a refusal, some producers pause for seconds.
+func (f *forwarding) decide(state operations.MirrorState, current, mayWait bool, now time.Time) verdict {
+	switch starting := f.quietSince.IsZero(); {
 	case state == operations.MirrorPromoted:
 		return appendHere
-	case state != operations.Mirroring || now.Before(f.heldUntil):
+	case state != operations.Mirroring || now.Before(f.heldUntil) || (starting && mayWait):
 		return holdBatch
-	case !current || f.quietSince.IsZero():
+	case !current || starting:
 		return refuseBatch
 	}
 	return sendToSource

@@ -17,6 +17,7 @@ import (
 //	new                          a new leader
 //	saw end=N                    a fetch response with that high watermark
 //	batch name=A                 a client's batch; state=STATE is the mirror's, and with "lagging" it is not current
+//	                             with "may-wait", it may wait for the leader's first response from the source
 //	answer name=A first=N next=N the source's response; without offsets, it was an error or was lost
 //	                             with "plain", the batch has no producer id
 //	exposed end=N                what a failover would say about a mirror with that high watermark
@@ -53,7 +54,7 @@ func (s *forwardingScript) run(t *testing.T, d *datadriven.TestData) string {
 		*s = forwardingScript{forwarding: forwarding{traffic: new(traffic)}, floors: map[string]int64{}}
 		return ""
 	case "batch":
-		verdict := s.decide(operations.MirrorState(state), !d.HasArg("lagging"), now)
+		verdict := s.decide(operations.MirrorState(state), !d.HasArg("lagging"), d.HasArg("may-wait"), now)
 		if verdict == sendToSource {
 			s.floors[name] = s.send()
 		}
