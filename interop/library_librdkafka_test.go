@@ -174,6 +174,8 @@ type rdMember struct {
 	// librdkafka can report a second revocation after it has left the group, and a commit then never returns.
 	stored  bool
 	closing bool
+	// last has the offset of each partition's last record since the partition was assigned.
+	last map[int32]kafka.Offset
 }
 
 func librdkafkaJoin(t *testing.T, o memberOptions) member {
@@ -194,7 +196,7 @@ func librdkafkaJoin(t *testing.T, o memberOptions) member {
 	}
 	consumer := newRdConsumer(t, o.addr, pairs...)
 	ctx, cancel := context.WithCancel(context.Background())
-	m := &rdMember{memberOptions: o, consumer: consumer, cancel: cancel, done: make(chan struct{})}
+	m := &rdMember{memberOptions: o, consumer: consumer, cancel: cancel, done: make(chan struct{}), last: map[int32]kafka.Offset{}}
 	if err := consumer.Subscribe(o.topic, m.rebalance); err != nil {
 		t.Fatal(err)
 	}
@@ -203,11 +205,7 @@ func librdkafkaJoin(t *testing.T, o memberOptions) member {
 		for ctx.Err() == nil {
 			switch event := consumer.Poll(50).(type) {
 			case *kafka.Message:
-				o.ledger.delivered(o.name, event.TopicPartition.Partition, int64(event.TopicPartition.Offset))
-				m.stored = true
-				if _, err := consumer.StoreMessage(event); err != nil {
-					o.ledger.complain("%s: store offset: %v", o.name, err)
-				}
+				m.process(event)
 			case kafka.Error:
 				o.ledger.note("%s: %v", o.name, event)
 			}
@@ -221,6 +219,22 @@ func librdkafkaJoin(t *testing.T, o memberOptions) member {
 	return m
 }
 
+// process enters a record in the ledger, and stores its offset.
+func (m *rdMember) process(message *kafka.Message) {
+	at := message.TopicPartition
+	// For a rebalance, librdkafka pauses the partitions, and resumes those that it keeps after the last record that Poll has
+	// returned. So a record that Poll was just about to return comes twice in a row, also from Kafka.
+	if last, ok := m.last[at.Partition]; ok && last == at.Offset {
+		return
+	}
+	m.last[at.Partition] = at.Offset
+	m.ledger.delivered(m.name, at.Partition, int64(at.Offset))
+	m.stored = true
+	if _, err := m.consumer.StoreMessage(message); err != nil {
+		m.ledger.complain("%s: store offset: %v", m.name, err)
+	}
+}
+
 // rebalance applies an assignment change, eager or cooperative, and updates the ledger.
 func (m *rdMember) rebalance(c *kafka.Consumer, event kafka.Event) error {
 	o, cooperative := m.memberOptions, c.GetRebalanceProtocol() == "COOPERATIVE"
@@ -228,6 +242,9 @@ func (m *rdMember) rebalance(c *kafka.Consumer, event kafka.Event) error {
 	case kafka.AssignedPartitions:
 		if m.closing { // librdkafka then drops all partitions with their stored offsets, and reports the revocation only afterwards
 			m.commit()
+		}
+		for _, p := range event.Partitions {
+			delete(m.last, p.Partition)
 		}
 		o.ledger.assigned(o.name, -1, rdPartitions(event.Partitions))
 		if cooperative {
