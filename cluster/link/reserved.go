@@ -33,7 +33,7 @@ func Reservations(image *metadata.MetadataImage) func(topic string) *protocol.Er
 		for _, c := range links {
 			if c.reserves(image, topic) {
 				return protocol.Errorf(protocol.PolicyViolation,
-					"Link %s forwards topics of this name. Create the topic at its source, or exclude it with kserver link alter.", c.Name)
+					"Link %s forwards topics of this name. Create the topic at its source, or change the link's --forward.", c.Name)
 			}
 		}
 		return nil
