@@ -68,6 +68,7 @@ type Broker struct {
 	// Live).
 	start       *Broker
 	shared, own map[string]string
+	suspended   map[string]string // per-broker settings that a lost secret leaves without effect; they are not in own
 }
 
 // Audit configures the audit log of logins, denied requests and changes.

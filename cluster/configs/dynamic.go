@@ -35,8 +35,7 @@ func (l *Live) Current() *Broker { return l.current.Load() }
 // does not understand or cannot change at run time, and returns an error to log for each setting
 // without effect.
 func (l *Live) Update(shared, own map[string]string) (idle []error) {
-	own, _ = l.unseal(own)
-	next, idle := l.start.overlay(shared, own)
+	next, idle := l.overlaySealed(shared, own)
 	l.current.Store(next)
 	return idle
 }
@@ -64,8 +63,7 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 		return err
 	}
 	if perBroker { // possibly a broker other than this one
-		opened, _ := l.unseal(own)
-		next, _ = l.start.overlay(shared, opened)
+		next, _ = l.overlaySealed(shared, own)
 		if err := next.checkDynamicRelations(); err != nil {
 			return err
 		}
@@ -248,6 +246,7 @@ func (b *Broker) listenerSecurity() (map[string]Security, error) {
 		if s.TLS, err = forListener(b.values, name).tls(s.Protocol); err != nil {
 			return nil, fmt.Errorf("listener %s: %w", name, err)
 		}
+		b.markStandIns(name, s.TLS.Certificates)
 		security[name] = s
 	}
 	return security, nil
@@ -260,10 +259,16 @@ func CertificateChange(key string) bool {
 	return ok && slices.Contains(listenerOnlyKeys, base)
 }
 
-// Preview returns the security settings that the listeners would have with the per-broker settings own.
-func (l *Live) Preview(own map[string]string) (map[string]Security, error) {
-	own, _ = l.unseal(own)
-	next, _ := l.start.overlay(l.Current().shared, own)
+// Preview returns the security settings that the listeners would have with the per-broker settings own. It refuses
+// to set a key that a lost secret would leave without effect.
+func (l *Live) Preview(own map[string]string, set []string) (map[string]Security, error) {
+	_, lost := l.unseal(own)
+	for _, key := range withGroups(own, set) {
+		if slices.Contains(lost, key) {
+			return nil, fmt.Errorf("the broker cannot read %s: set it again in the same request", key)
+		}
+	}
+	next, _ := l.overlaySealed(l.Current().shared, own)
 	return next.listenerSecurity()
 }
 

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/nacl/box"
+
+	"kserver/security/certificates"
 )
 
 // Every node stores the whole metadata, and so the dynamic settings of all brokers. The controller therefore seals a broker's
@@ -47,7 +49,25 @@ func (l *Live) PublicKey() *[32]byte {
 	return nil
 }
 
-// unseal returns settings with the sealed secrets opened, and without those that were sealed with another key.
+// SettingGroup names the settings that work only together with key: those of one key store or trust store.
+func SettingGroup(key string) string {
+	folded := strings.Replace(strings.ToLower(key), "ssl.key.password", "ssl.keystore.password", 1)
+	for _, store := range []string{"ssl.keystore.", "ssl.truststore."} {
+		if listener, _, ok := strings.Cut(folded, store); ok {
+			return listener + store + "*"
+		}
+	}
+	return key
+}
+
+// withGroups returns the sorted keys of settings that are in one group with any of keys.
+func withGroups(settings map[string]string, keys []string) []string {
+	return slices.DeleteFunc(sortedKeys(settings), func(key string) bool {
+		return !slices.ContainsFunc(keys, func(other string) bool { return SettingGroup(other) == SettingGroup(key) })
+	})
+}
+
+// unseal returns settings with the sealed secrets opened. It names those that were sealed with another key, and leaves them sealed.
 func (l *Live) unseal(settings map[string]string) (opened map[string]string, lost []string) {
 	opened = maps.Clone(settings)
 	for _, name := range sortedKeys(settings) {
@@ -57,11 +77,32 @@ func (l *Live) unseal(settings map[string]string) (opened map[string]string, los
 		if value, ok := l.open(strings.TrimPrefix(settings[name], sealedPrefix)); ok {
 			opened[name] = string(value)
 		} else {
-			delete(opened, name)
 			lost = append(lost, name)
 		}
 	}
 	return opened, lost
+}
+
+// overlaySealed is Broker.overlay for stored settings. A lost secret suspends its whole group, so that the others still apply.
+func (l *Live) overlaySealed(shared, own map[string]string) (_ *Broker, idle []error) {
+	opened, lost := l.unseal(own)
+	start := *l.start
+	start.suspended = make(map[string]string)
+	for _, key := range withGroups(own, lost) {
+		start.suspended[foldListener(key)] = own[key]
+		delete(opened, key)
+	}
+	return start.overlay(shared, opened)
+}
+
+// markStandIns marks the stores of a listener that come from the file only because the dynamic ones are suspended.
+func (b *Broker) markStandIns(listener string, cfg *certificates.Config) {
+	prefix := forListener(b.values, listener).prefixes[0]
+	suspended := func(key string) bool { return len(withGroups(b.suspended, []string{prefix + key})) > 0 }
+	location, moved := b.suspended[prefix+"ssl.truststore.location"]
+	sameFile := cfg.Trust.Location != "" && (!moved || location == cfg.Trust.Location)
+	cfg.Keys.StandIn = suspended("ssl.keystore.location")
+	cfg.Trust.StandIn = suspended("ssl.truststore.location") && !sameFile
 }
 
 func (l *Live) open(text string) (value []byte, ok bool) {

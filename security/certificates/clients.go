@@ -14,6 +14,9 @@ import (
 // ErrLapsed means that the certificate of an open connection has expired, or that its CA has left the trust store.
 var ErrLapsed = errors.New("the certificate has expired, or its CA is not trusted any more")
 
+// refusesClients describes a listener with Trust.StandIn.
+const refusesClients = "refuses all client certificates, because a secret of its trust store is lost"
+
 // CheckRevoked returns an error that wraps ErrRevoked or ErrLapsed if the client of an open connection would be refused now.
 // s and state may be nil.
 func (s *Store) CheckRevoked(state *tls.ConnectionState) error {
@@ -29,7 +32,7 @@ func (s *Store) CheckRevoked(state *tls.ConnectionState) error {
 		s.recheckAfter(end.Unix())
 		return false
 	})
-	if len(valid) == 0 {
+	if len(valid) == 0 || s.trustLost.Load() {
 		return fmt.Errorf("%w: %s", ErrLapsed, Name(state.VerifiedChains[0][0].RawSubject))
 	}
 	return s.revoked.Load().check(valid)

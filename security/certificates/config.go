@@ -31,6 +31,8 @@ type Keys struct {
 	KeyPassword  string // ssl.key.password
 	Key          string // ssl.keystore.key
 	Certificates string // ssl.keystore.certificate.chain
+	// StandIn means that the intended key store is lost. Whatever is wrong with this one must not hold back the trust store.
+	StandIn bool
 }
 
 // Trust locates the trusted certificates: in a file, or inline in PEM format.
@@ -39,6 +41,9 @@ type Trust struct {
 	Location     string // ssl.truststore.location
 	Password     string // ssl.truststore.password
 	Certificates string // ssl.truststore.certificates
+	// StandIn means that the intended trust store is lost. This one may have a removed CA, so it verifies no clients. It still
+	// verifies servers, or the node could not fetch the settings that repair it.
+	StandIn bool
 }
 
 // Given reports whether there is a private key.

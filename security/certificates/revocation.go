@@ -116,6 +116,9 @@ func (r revocations) lists(issuer, serial string) bool {
 
 // checkClient is revocations.check for a new client. It also notes a CA that has a list, which only the clients may know.
 func (s *Store) checkClient(chains [][]*x509.Certificate) error {
+	if len(chains) > 0 && s.trustLost.Load() {
+		return errors.New("this listener " + refusesClients)
+	}
 	r := *s.revoked.Load()
 	for _, chain := range chains {
 		if len(r) > 0 && len(chain) > 2 && r[issuerKey(chain[1].RawSubject)] != nil {

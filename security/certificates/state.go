@@ -26,7 +26,8 @@ type State struct {
 	// Warnings has a sentence for each file that is missing or incomplete, or has changed and could not be used.
 	Warnings []string
 	Expiries []Expiry
-	// Invalid has sentences on the Required certificates that are not valid now, and Expiring on the other Expiries that are due.
+	// Invalid has sentences on the Required certificates that are not valid now, and on a lost trust store. Expiring has them on
+	// the other Expiries that are due.
 	Invalid, Expiring []string
 	// NeedsPrevious means that without Options.Previous, a restart would fail or lose revocations.
 	NeedsPrevious bool
@@ -40,6 +41,9 @@ func (s *Store) updateState() {
 	c, lists := s.current.Load(), *s.revoked.Load()
 	state := &State{Expiries: append(c.expiries(s.options.Uses, s.options.Clock.Now()), lists.expiries(c.all())...)}
 	s.judgeExpiries(state)
+	if s.trustLost.Load() && c.cfg.ClientAuth != "none" {
+		state.Invalid = append(state.Invalid, s.options.Name+" "+refusesClients)
+	}
 	warn := func(text string) { state.Warnings = append(state.Warnings, s.options.Name+" "+text) }
 	if s.refused != nil {
 		warn("keeps its previous files, and a restart may fail: " + s.refused.Error())

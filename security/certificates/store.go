@@ -44,6 +44,8 @@ type Store struct {
 	// clientCA is the last intermediate CA with a revocation list that a client has shown.
 	clientCA atomic.Pointer[x509.Certificate]
 	recheck  atomic.Int64 // see recheckAfter
+	// trustLost is set from a Configure with Trust.StandIn, even a failed one, until settings without it are in use.
+	trustLost atomic.Bool
 
 	mu      sync.Mutex
 	files   []file  // state at the last load attempt, successful or not
@@ -274,8 +276,13 @@ func (s *Store) Configure(cfg *Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.updateState()
+	if cfg.Trust.StandIn {
+		s.trustLost.Store(true)
+		s.recheckAfter(0)
+	}
 	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
 		s.wanted = nil
+		s.trustLost.Store(cfg.Trust.StandIn)
 		s.reload()
 		return nil
 	}
@@ -292,6 +299,7 @@ func (s *Store) configure(cfg *Config) error {
 	}
 	s.replace(next)
 	s.files, s.wanted = files, nil
+	s.trustLost.Store(cfg.Trust.StandIn)
 	return nil
 }
 
@@ -316,8 +324,8 @@ func (s *Store) next(cfg *Config) (*contents, error) {
 		return nil, err
 	}
 	next, err := s.read(cfg)
-	if err != nil {
-		return nil, err
+	if err != nil || cfg.Keys.StandIn {
+		return next, err
 	}
 	c := s.current.Load()
 	return next, cmp.Or(c.checkReplacement(next, s.options.Uses, s.options.Clock.Now()), cfg.checkChange(c.own, next.own))

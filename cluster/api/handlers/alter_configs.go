@@ -119,12 +119,14 @@ func (r *alteredResource) checkCertificates(b *Broker) *protocol.Error {
 	if !r.replace {
 		maps.Copy(after, b.Image().Configs(r.resource()))
 	}
+	var set []string
 	for _, e := range r.entries {
 		if delete(after, e.name); e.value != nil && controller.ConfigOp(e.op) == controller.ConfigSet {
 			after[e.name] = *e.value
+			set = append(set, e.name)
 		}
 	}
-	security, err := b.Live.Preview(after)
+	security, err := b.Live.Preview(after, set)
 	if err == nil {
 		err = b.CheckSecurity(security)
 	}

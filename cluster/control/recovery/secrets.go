@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -51,17 +50,6 @@ func blankSecrets(image *metadata.MetadataImage) (records []metadata.Record) {
 	return records
 }
 
-// settingGroup names the settings that work only together with key: those of one key store or trust store.
-func settingGroup(key string) string {
-	folded := strings.Replace(strings.ToLower(key), "ssl.key.password", "ssl.keystore.password", 1)
-	for _, store := range []string{"ssl.keystore.", "ssl.truststore."} {
-		if listener, _, ok := strings.Cut(folded, store); ok {
-			return listener + store + "*"
-		}
-	}
-	return key
-}
-
 // restoreSecrets fills the blanks of redacted metadata from older metadata, and notes in the plan what may be outdated.
 func (p *Plan) restoreSecrets(redacted, older *metadata.MetadataImage) (*metadata.MetadataImage, error) {
 	var records []metadata.Record
@@ -70,7 +58,7 @@ func (p *Plan) restoreSecrets(redacted, older *metadata.MetadataImage) (*metadat
 		case *metadata.UserScramCredentialRecord:
 			records = append(records, p.restoreCredential(r.ScramCredential, older))
 		case *metadata.ConfigRecord:
-			records = append(records, p.restoreSettings(r.Resource, settingGroup(r.Name), redacted, older)...)
+			records = append(records, p.restoreSettings(r.Resource, configs.SettingGroup(r.Name), redacted, older)...)
 		}
 	}
 	slices.Sort(p.SetAgain)
@@ -106,13 +94,13 @@ func (p *Plan) restoreCredential(blank metadata.ScramCredential, older *metadata
 func (p *Plan) restoreSettings(broker metadata.ConfigResource, group string, redacted, older *metadata.MetadataImage) []metadata.Record {
 	var records []metadata.Record
 	for _, key := range slices.Sorted(maps.Keys(redacted.Configs(broker))) {
-		if settingGroup(key) == group {
+		if configs.SettingGroup(key) == group {
 			records = append(records, &metadata.ConfigRecord{Resource: broker, Name: key})
 		}
 	}
 	effect := "the broker's static settings are in effect"
 	for _, key := range slices.Sorted(maps.Keys(older.Configs(broker))) {
-		if settingGroup(key) == group {
+		if configs.SettingGroup(key) == group {
 			records = append(records, &metadata.ConfigRecord{Resource: broker, Name: key, Value: new(older.Configs(broker)[key])})
 			effect = "the older settings are in effect"
 		}
