@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -99,8 +100,14 @@ func (b *Broker) describeOverridable(d *Def, source Source, overrides map[string
 }
 
 // DescribeBroker returns the entries of the broker, sorted by name: every key in the table, plus
-// the dynamic-only and per-listener keys that are set. Kafka's internal keys are omitted.
+// the dynamic-only and per-listener keys that are set. Kafka's internal keys are omitted. Suspended
+// settings count as set, because tools unset only what they see.
 func DescribeBroker(b *Broker) []Entry {
+	if len(b.suspended) > 0 {
+		stored := maps.Clone(b.own)
+		maps.Copy(stored, b.suspended)
+		b, _ = b.start.overlay(b.shared, stored)
+	}
 	messages := b.flushMessages("", nil)
 	entries := make([]Entry, 0, len(brokerTable.sorted))
 	for _, d := range brokerTable.sorted {

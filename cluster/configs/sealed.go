@@ -118,7 +118,8 @@ func (l *Live) open(text string) (value []byte, ok bool) {
 func (l *Live) SecretWarnings(own map[string]string) (warnings []string) {
 	if _, lost := l.unseal(own); len(lost) > 0 {
 		warnings = append(warnings, fmt.Sprintf("it cannot read its dynamic settings %s, whose key was on a lost disk: set them again, "+
-			"or unset them", strings.Join(lost, ", ")))
+			"or return to the stores in its file with `kserver config unset broker %d %s`",
+			strings.Join(lost, ", "), l.start.NodeID, strings.Join(withGroups(own, lost), " ")))
 	}
 	plain := slices.DeleteFunc(sortedKeys(own), func(key string) bool {
 		_, known := dynamicDef(foldListener(key))

@@ -107,3 +107,23 @@ func TestSuspendedStoreIsNotChanged(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceOnLostSecretWorks(t *testing.T) {
+	live := NewLive(started(t, "node.id", "2"))
+	own := withLostKey(t, "keystore.location", "new.p12", "keystore.password", "x", "key.password", "x", "truststore.location", "ca.jks")
+	live.Update(nil, own)
+	described := make(map[string]string)
+	for _, e := range DescribeBroker(live.Current()) {
+		if e.Source == SourceDynamicBroker {
+			described[e.Name] = shown(e.Value)
+		}
+	}
+	if !slices.Equal(sortedKeys(described), sortedKeys(own)) || described[ofSSL+"keystore.location"] != "new.p12" ||
+		described[ofSSL+"keystore.password"] != shown(nil) {
+		t.Errorf("described: %q", described)
+	}
+	want := "`kserver config unset broker 2 " + ofSSL + "key.password " + ofSSL + "keystore.location " + ofSSL + "keystore.password`"
+	if warnings := live.SecretWarnings(own); len(warnings) != 1 || !strings.Contains(warnings[0], want) {
+		t.Errorf("warnings: %q", warnings)
+	}
+}
