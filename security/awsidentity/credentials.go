@@ -4,7 +4,7 @@
 // It differs from the SDK's default configuration in these ways:
 //
 //   - No other identity stands in for the one that the operator has chosen. So a named profile comes before a pod's web identity,
-//     and a file that is unreadable, malformed or has lost its identity is an error.
+//     and a file that is unreadable, malformed or has lost its identity is an error. So is half a pair of keys in the variables.
 //   - Credentials are renewed before they expire, and stay in use while that fails (renew.go).
 //   - A profile's credential_process needs no shell, which the container image lacks.
 //   - A CA bundle adds to the system's CAs (bundle.go).
@@ -41,6 +41,9 @@ func (p Profile) Credentials(withRole bool) *aws.CredentialsCache {
 	return renewed(func(ctx context.Context) (aws.Credentials, error) {
 		if p.env.Credentials.HasKeys() {
 			return p.env.Credentials, nil
+		}
+		if err := checkVariables(); err != nil {
+			return aws.Credentials{}, err
 		}
 		if !podFirst {
 			keys, err := p.ownKeys(ctx)

@@ -38,6 +38,16 @@ func ReadProfile(name string) Profile {
 	return p
 }
 
+// checkVariables is for an environment in which the SDK has found no keys. It reports half a pair, which the SDK skips.
+func checkVariables() error {
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY"} {
+		if os.Getenv(name) != "" {
+			return fmt.Errorf("%s is set alone: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither", name)
+		}
+	}
+	return nil
+}
+
 // settings returns what the files now say about the profile, or nothing if they have a mistake.
 func (p Profile) settings(ctx context.Context) config.SharedConfig {
 	settings, _ := config.LoadSharedConfigProfile(ctx, p.name, func(o *config.LoadSharedConfigOptions) {
@@ -64,19 +74,19 @@ func checkFile(path string) error {
 }
 
 var (
-	sectionLine  = lazy.Regexp(`^\s*\[\s*(?:profile\s+)?(.*?)\s*\]`)
+	sectionLine  = lazy.Regexp(`(?i)^\s*\[\s*(?:profile\s+)?(.*?)\s*\]`)
 	identityLine = lazy.Regexp(`(?i)^\s*(aws_(?:secret_)?access_key\w*|role_arn|credential_process|web_identity\w+|sso_\w+)\s*[=:]\s*\S`)
 )
 
 // withoutIdentity is for a profile in which the SDK has found no identity. It returns errNoIdentity only if the files name none either.
-// The SDK skips one that is incomplete, or whose section is named as in the other file.
+// The SDK skips one that is incomplete, or whose section is missing, in another case, or named as in the other file.
 func (p Profile) withoutIdentity() error {
 	for _, path := range []string{p.configFile, p.credentialsFile} {
 		text, _ := os.ReadFile(path) // checkFile reports an error
-		inProfile := false
+		inProfile := true            // keys before the first section may be meant for any profile
 		for line := range strings.Lines(string(text)) {
 			if section := sectionLine().FindStringSubmatch(line); section != nil {
-				inProfile = section[1] == p.name
+				inProfile = strings.EqualFold(section[1], p.name)
 			} else if key := identityLine().FindStringSubmatch(line); key != nil && inProfile {
 				return fmt.Errorf("%[1]s: profile %[2]s has %[3]s, but is incomplete or misnamed: "+
 					"its section is [%[2]s] in the credentials file, and [profile %[2]s] in the config file", path, p.name, key[1])
