@@ -54,8 +54,9 @@ func TestLostSecretAdmitsNoRemovedCA(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			pair := c.issuer.Issue(t, "broker", nil)
+			keys := certificatestest.File(t, t.TempDir(), "keys", pair.Key, pair.Certificate)
 			live := NewLive(started(t, "listeners", "SSL://:9092", "ssl.client.auth", "required",
-				"ssl.keystore.type", "PEM", "ssl.keystore.location", certificatestest.File(t, t.TempDir(), "keys", pair.Key, pair.Certificate),
+				"ssl.keystore.type", "PEM", "ssl.keystore.location", keys,
 				"ssl.truststore.type", "PEM", "ssl.truststore.location", both))
 			current := func() *certificates.Config { return live.Current().Network.Security["SSL"].TLS.Certificates }
 			store, err := certificates.Open(current(), certificates.Options{Uses: certificates.Uses{Server: true, BetweenNodes: true}})
@@ -76,7 +77,8 @@ func TestLostSecretAdmitsNoRemovedCA(t *testing.T) {
 				}
 			}
 			expect(withLostKey(t, c.dynamic...), c.good, c.eve)
-			open := &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{eve, certificatestest.Pair{Certificate: removed.Certificate}.Parse(t)}}}
+			root := certificatestest.Pair{Certificate: removed.Certificate}.Parse(t)
+			open := &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{eve, root}}}
 			if err := store.CheckRevoked(open); (err == nil) != c.eve {
 				t.Errorf("an open connection: %v", err)
 			}

@@ -165,7 +165,7 @@ func TestChoiceOfIdentity(t *testing.T) {
 		"keys without a section":   {config: profileKeys, env: instance, want: "error: misnamed"},
 		"section in another case":  {config: "[Default]\n" + profileKeys, env: instance, want: "error: misnamed"},
 		"variable without secret":  {env: and(instance, keys[:2]), want: "error: AWS_ACCESS_KEY_ID is set"},
-		"variable without id":      {config: "[default]\n" + profileKeys, env: and(pod, keys[2:]), want: "error: AWS_SECRET_ACCESS_KEY is set"},
+		"variable without id":      {config: "[default]\n" + profileKeys, env: and(pod, keys[2:]), want: "error: is set alone"},
 		"keys of another profile":  {config: "[default]\nregion=r\n\n[profile p]\n" + profileKeys, env: task, want: "task"},
 		"failed process":           {config: "[default]\ncredential_process=false", env: task, want: "error: exit status 1"},
 		"process with bad output":  {config: "[default]\ncredential_process=echo hunter2", env: task, want: "error: has printed no keys"},

@@ -83,7 +83,8 @@ var (
 func (p Profile) withoutIdentity() error {
 	for _, path := range []string{p.configFile, p.credentialsFile} {
 		text, _ := os.ReadFile(path) // checkFile reports an error
-		inProfile := true            // keys before the first section may be meant for any profile
+		// Keys before the first section may be meant for any profile.
+		inProfile := true
 		for line := range strings.Lines(string(text)) {
 			if section := sectionLine().FindStringSubmatch(line); section != nil {
 				inProfile = strings.EqualFold(section[1], p.name)
