@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"cmp"
 	"crypto/ecdh"
 	"encoding/base64"
 	"fmt"
@@ -116,10 +117,20 @@ func (l *Live) open(text string) (value []byte, ok bool) {
 
 // SecretWarnings describes the secrets among this broker's stored dynamic settings that it cannot open, or that all nodes can read.
 func (l *Live) SecretWarnings(own map[string]string) (warnings []string) {
-	if _, lost := l.unseal(own); len(lost) > 0 {
-		warnings = append(warnings, fmt.Sprintf("it cannot read its dynamic settings %s, whose key was on a lost disk: set them again, "+
-			"or return to the stores in its file with `kserver config unset broker %d %s`",
-			strings.Join(lost, ", "), l.start.NodeID, strings.Join(withGroups(own, lost), " ")))
+	_, lost := l.unseal(own)
+	byStore := make(map[string][]string) // one sentence for all would be too long for health
+	for _, key := range lost {
+		byStore[SettingGroup(key)] = append(byStore[SettingGroup(key)], key)
+	}
+	for _, store := range slices.Sorted(maps.Keys(byStore)) {
+		var names []string
+		for _, key := range byStore[store] {
+			_, name, _ := splitListenerKey(foldListener(key))
+			names = append(names, cmp.Or(name, key))
+		}
+		warnings = append(warnings, fmt.Sprintf("it cannot read its dynamic %s, whose key was on a lost disk: set them again, "+
+			"or use the store in its file with `kserver config unset broker %d %s`",
+			strings.Join(names, ", "), l.start.NodeID, strings.Join(withGroups(own, byStore[store]), " ")))
 	}
 	plain := slices.DeleteFunc(sortedKeys(own), func(key string) bool {
 		_, known := dynamicDef(foldListener(key))

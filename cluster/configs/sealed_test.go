@@ -129,3 +129,15 @@ func TestAdviceOnLostSecretWorks(t *testing.T) {
 		t.Errorf("warnings: %q", warnings)
 	}
 }
+
+// Health cuts a sentence off after 500 characters.
+func TestAdviceOnLostSecretsIsWhole(t *testing.T) {
+	var all []string
+	for _, key := range listenerOnlyKeys {
+		all = append(all, strings.TrimPrefix(key, "ssl."), "")
+	}
+	warnings := NewLive(started(t)).SecretWarnings(withLostKey(t, all...))
+	if len(warnings) != 2 || len(warnings[0]) > 500 || len(warnings[1]) > 500 {
+		t.Errorf("%q", warnings)
+	}
+}
