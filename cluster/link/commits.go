@@ -14,7 +14,7 @@ import (
 )
 
 // A planned promotion of the whole source carries its completed commits over; see txn.ForeignCommit. What it cannot carry is named,
-// and prevents nothing, because few applications need it.
+// and prevents nothing, because few applications need it. The commits are stored before the first step, which makes them count.
 
 // withoutCommits is the way out for an application whose commit is not carried.
 const withoutCommits = "a Flink job with an exactly-once sink needs an idle checkpoint before its savepoint, or a new uid for the sink"
@@ -22,10 +22,17 @@ const withoutCommits = "a Flink job with an exactly-once sink needs an idle chec
 var (
 	errPartial      = errors.New("only a promotion of all the source's topics at once copies them")
 	errHiddenTopics = errors.New("the source may hide topics from the link's user, which needs Describe on all")
+	errOldNodes     = errors.New("a node here runs an earlier release: upgrade all nodes first")
 )
 
 func commitsNotCarried(why string) operations.Reason {
 	return operations.Reason{Reason: "completed transactions (" + why + "): " + withoutCommits}
+}
+
+func (p *promotion) noteMissingCommits(why error) {
+	if why != nil {
+		p.notices = append(p.notices, commitsNotCarried(sentence(why)))
+	}
 }
 
 // checkWhole fails unless a snapshot has all topics that applications may write to at the source. A completed transaction does not list
@@ -51,36 +58,69 @@ func (l *link) checkWhole(t *serial.Task, s *snapshot) error {
 	return nil
 }
 
-// sendCommits passes commits to the local transaction coordinators.
-func (m *Manager) sendCommits(t *serial.Task, commits []txn.ForeignCommit) error {
+// checkUpgraded fails if a node runs 0.8.0. As a coordinator it would confirm a commit too early, and as the controller never.
+func (l *link) checkUpgraded(t *serial.Task) error {
+	_, err := l.m.change(t, &metadata.LinkChange{Link: l.Link, Write: true, Commits: true, ValidateOnly: true})
+	oldBroker := slices.ContainsFunc(l.m.image().Brokers(), func(b *metadata.Broker) bool { return !b.Forwards() })
+	if oldBroker || errors.Is(err, errOldNodes) {
+		return errOldNodes
+	}
+	return nil // after any other error, the first step may still succeed, and must have its commits
+}
+
+// carry stores commits under a new revision of the link. That also fences the first step of an earlier attempt, which may still be on
+// its way, and whose commits these replace.
+func (p *promotion) carry(t *serial.Task, commits []txn.ForeignCommit) error {
 	if len(commits) == 0 {
 		return nil
 	}
+	if _, err := p.l.m.change(t, &metadata.LinkChange{Link: p.change.Link, Write: true}); err != nil {
+		return err
+	}
+	p.change.Link.Revision++
+	p.change.Write, p.change.Commits = true, true
+	for i := range commits {
+		commits[i].Promotion = txn.Promotion{Link: p.change.Link.ID, Revision: p.change.Link.Revision}
+	}
+	refused, err := p.l.m.sendCommits(t, commits)
+	if err != nil {
+		return fmt.Errorf("this cluster cannot store the source's commits: %w: try again", err)
+	}
+	p.noteMissingCommits(refused)
+	return nil
+}
+
+// sendCommits passes commits to the local transaction coordinators. Unlike failed, refused would be the same in another attempt.
+func (m *Manager) sendCommits(t *serial.Task, commits []txn.ForeignCommit) (refused, failed error) {
 	err := serial.Await(t, func(done func(error)) { m.cfg.Control.EnsureTopic(txn.TopicName, done) })
 	topic, exists := m.image().Topic(txn.TopicName)
 	if !exists {
-		return errors.Join(errors.New("this cluster has no "+txn.TopicName+" yet"), err)
+		return nil, errors.Join(errors.New("it has no "+txn.TopicName+" yet"), err)
 	}
 	byBroker := map[int32][]txn.ForeignCommit{}
 	for _, c := range commits {
 		broker := topic.Partitions[protocol.CoordinatorPartition(c.ID, int32(len(topic.Partitions)))].Leader
 		byBroker[broker] = append(byBroker[broker], c)
 	}
-	var failed error // one failure must not stop the others
-	_ = serial.Each(t, len(byBroker), slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
+	failed = eachBroker(t, slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
 		for _, run := range chunks(byBroker[broker], chunkBytes, func(c txn.ForeignCommit) int { return entryBytes + len(c.ID) }) {
 			resp, err := m.askBroker(t, broker, &NodeRequest{Commits: run})
 			if err != nil {
-				failed = fmt.Errorf("a coordinator here is not available: %w", err)
-				return nil
+				return fmt.Errorf("a coordinator is not available: %w", err)
 			}
-			if i := slices.IndexFunc(resp.Commits, func(code protocol.ErrorCode) bool { return code != protocol.None }); i >= 0 {
-				failed = fmt.Errorf("a coordinator here responds with %s", resp.Commits[i])
+			for _, code := range resp.Commits {
+				switch code {
+				case protocol.None:
+				case protocol.InvalidRequest, protocol.UnsupportedVersion, protocol.PolicyViolation:
+					refused = fmt.Errorf("a coordinator here responds with %s", code)
+				default:
+					return fmt.Errorf("a coordinator responds with %s", code)
+				}
 			}
 		}
 		return nil
 	})
-	return failed
+	return refused, failed
 }
 
 // storeCommits is a broker's part of sendCommits.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kserver/cluster/coordinator/group"
-	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -27,8 +26,8 @@ type promotion struct {
 	only patterns
 	// schemas adds _schemas to them.
 	schemas bool
-	// commits are those that prove has found complete here.
-	commits []txn.ForeignCommit
+	// change is its first step.
+	change *metadata.LinkChange
 	// held has the mirrors whose forwarding drain has stopped.
 	held []metadata.UUID
 	omissions
@@ -44,9 +43,9 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 			return nil, protocol.Errorf(protocol.ResourceNotFound, "The link has no mirror that matches %s.", only[i])
 		}
 	}
-	p := &promotion{l: l, req: req, only: only, schemas: l.takesSchemas(only)}
-	defer p.release()
 	change := &metadata.LinkChange{Link: l.Link, ValidateOnly: req.ValidateOnly}
+	p := &promotion{l: l, req: req, only: only, schemas: l.takesSchemas(only), change: change}
+	defer p.release()
 	mirrors, ends := p.mirrors(), len(only) == 0 && l.State != operations.LinkEnded
 	result := &operations.LinkAltered{}
 	if req.Action == operations.LinkPromote && (len(mirrors) > 0 || ends) {
@@ -85,9 +84,9 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 		return result, err
 	}
 	p.held = nil // a leader that has yet to learn of the step must not forward again
-	// Until now the promotion could fail, and a producer could go on at the source.
-	if err := l.m.sendCommits(t, p.commits); err != nil {
-		result.NotCopied = concat(listOf([]operations.Reason{commitsNotCarried(sentence(err))}), result.NotCopied)
+	// A controller of 0.8.0 may have taken over since checkUpgraded.
+	if change.Commits && l.m.image().CommitsRevision(l.ID) != change.Link.Revision {
+		result.NotCopied = concat(listOf([]operations.Reason{commitsNotCarried(sentence(errOldNodes))}), result.NotCopied)
 	}
 	return result, nil
 }
@@ -110,7 +109,7 @@ func (p *promotion) object(topic, group, format string, args ...any) {
 }
 
 // prove reads the source twice. If only forwarded records have arrived and the mirrors have it all, it copies the group offsets
-// for the last time, keeps the completed commits, and holds the forwarding. Otherwise it notes the faults.
+// for the last time, stores the completed commits, and holds the forwarding. Otherwise it notes the faults.
 // It returns the mirrors that it has checked, and the waived ones.
 func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	if p.l.State != operations.LinkActive {
@@ -134,18 +133,18 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	}
 	err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly || len(p.faults) > 0)
 	if len(commits) > 0 {
-		partial := p.l.checkWhole(t, after)
-		if partial == nil {
-			p.commits = commits
+		unproved := cmp.Or(p.l.checkWhole(t, after), p.l.checkUpgraded(t))
+		if unproved != nil {
+			commits, notCarried = nil, unproved
 		}
-		notCarried = cmp.Or(partial, notCarried)
 	}
-	if notCarried != nil {
-		p.notices = append(p.notices, commitsNotCarried(sentence(notCarried)))
-	}
+	p.noteMissingCommits(notCarried)
 	p.omissions = merge(p.l.missingRecords(v), merge(p.omissions, after.omissions))
-	if err == nil && len(p.faults)+len(p.conflicts) == 0 && !p.req.ValidateOnly { // last, because producers wait from here on
-		err = p.drain(t, mirrors, before)
+	if err == nil && len(p.faults)+len(p.conflicts) == 0 && !p.req.ValidateOnly {
+		err = p.carry(t, commits)
+		if err == nil {
+			err = p.drain(t, mirrors, before) // last, because producers wait from here on
+		}
 	}
 	return append(mirrors, slices.DeleteFunc(p.mirrors(), func(m *mirror) bool { return !p.waives(m.Name) })...), err
 }

@@ -114,6 +114,15 @@ func (l *Link) Removal(m *MetadataImage) []Record {
 // PromotedBy has a note for the name of each topic that l has stopped copying. It never copies such a topic again.
 func (m *MetadataImage) PromotedBy(l *Link) Notes { return m.Notes("link." + l.ID.String()) }
 
+// noteCommits stays when the link is deleted.
+func noteCommits(link UUID) note { return note{"link.commits", link.String()} }
+
+// CommitsRecord returns the record for CommitsRevision.
+func (l *Link) CommitsRecord() Record { return noteCommits(l.ID).setInt(l.Revision) }
+
+// CommitsRevision returns the revision of a link under which its completed promotion has stored the source's commits, or 0.
+func (m *MetadataImage) CommitsRevision(link UUID) int64 { return noteCommits(link).intIn(m) }
+
 var noteSchemaGap = note{"cluster", "link.schema.gap"}
 
 // SchemaGapRecord returns the record that keeps the ids of new schemas away from those of l's source. Its number is new each time,
@@ -254,6 +263,8 @@ type LinkChange struct {
 	Write        bool `json:"write,omitempty"`
 	Delete       bool `json:"delete,omitempty"`
 	ValidateOnly bool `json:"validate_only,omitempty"`
+	// Commits goes with Write, and completes the promotion that has stored the source's commits under the revision of Link.
+	Commits bool `json:"commits,omitempty"`
 	// Each of Topics succeeds or fails by itself. All other parts fail together.
 	Topics []MirrorTopic `json:"topics,omitzero"`
 	Steps  []MirrorStep  `json:"steps,omitzero"`
@@ -304,4 +315,6 @@ type LinkChanged struct {
 	Refused []operations.Reason `json:"refused,omitzero"`
 	// Forwards means that the link has operations.LinkSettings.Forward, which a controller of 0.8.0 would drop.
 	Forwards bool `json:"forwards,omitempty"`
+	// Commits repeats LinkChange.Commits, for the same reason.
+	Commits bool `json:"commits,omitempty"`
 }

@@ -37,7 +37,7 @@ func (c *Controller) changeLink(req *protocol.LinkNodesRequest, done func(*proto
 		fail(protocol.Errorf(protocol.InvalidRequest, "Invalid arguments: %v.", err))
 		return
 	}
-	result := metadata.LinkChanged{Forwards: len(change.Link.Settings.Forward) > 0}
+	result := metadata.LinkChanged{Forwards: len(change.Link.Settings.Forward) > 0, Commits: change.Commits}
 	var refused *protocol.Error
 	c.execute(operations.LinkTimeout, func(image *metadata.MetadataImage) (records []metadata.Record) {
 		if records, result.Refused, refused = c.planLinkChange(image, &change); change.ValidateOnly {
@@ -63,8 +63,9 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 ) {
 	l, next := &change.Link, change.Link
 	next.Revision++
+	lacksCommits := change.Commits && image.CommitsRevision(l.ID) != l.Revision // then another change has written the same link
 	switch stored, exists := image.Link(l.Name); {
-	case change.Write && reflect.DeepEqual(stored, next), change.Delete && !exists:
+	case change.Write && reflect.DeepEqual(stored, next) && !lacksCommits, change.Delete && !exists:
 		return nil, nil, nil
 	case l.Revision == 0 && change.Write:
 		err = checkNewLink(image, l)
@@ -87,7 +88,11 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 		records = append(records, image.SchemaGapRecord(l))
 	}
 	topics, refused := c.planMirrors(image, l, change.Topics)
-	if records = slices.Concat(records, acls, topics, steps); change.Write {
+	records = slices.Concat(records, acls, topics, steps)
+	if change.Commits {
+		records = append(records, l.CommitsRecord())
+	}
+	if change.Write {
 		records = append(records, next.Record()) // last, because many notes may take several batches
 	}
 	return records, refused, nil

@@ -63,6 +63,8 @@ type Config struct {
 type Cluster interface {
 	// FeatureLevel is the finalized level of transaction.version.
 	FeatureLevel() int16
+	// Promoted reports whether a promotion has completed.
+	Promoted(Promotion) bool
 	// NewProducerID allocates an unused producer id. done is called once, possibly before it returns.
 	NewProducerID(done func(id int64, err error))
 	// Leader returns the leader of a partition, or -1 if it has none. exists is false if the partition

@@ -206,7 +206,11 @@ func (c *Coordinator) EndTxn(req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnRes
 		version = versionBumps
 	}
 	c.decide(req.TransactionalID, noProducerID, func(t *transaction, freshID, nowMs int64) decision {
-		return endTxn(t, producer{req.ProducerID, req.ProducerEpoch}, req.Commit, version, freshID, nowMs)
+		p := producer{req.ProducerID, req.ProducerEpoch}
+		if t.isForeign(p) && !t.foreign.counts(c.cfg.Cluster) {
+			return refused(protocol.InvalidProducerIDMapping)
+		}
+		return endTxn(t, p, req.Commit, version, freshID, nowMs)
 	}, answer)
 }
 

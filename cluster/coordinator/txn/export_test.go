@@ -22,7 +22,7 @@ func (c *Coordinator) Dump(partition int32, inMemory bool) string {
 				fmt.Fprintf(&b, " next=%d", e.nextProducerID)
 			}
 			if e.foreign != nil {
-				fmt.Fprintf(&b, " foreign=%v", *e.foreign)
+				fmt.Fprintf(&b, " foreign={%v %v}", e.foreign.producer, e.foreign.mayBump)
 			}
 			if len(e.partitions) > 0 {
 				fmt.Fprintf(&b, " partitions=%v", e.partitions)

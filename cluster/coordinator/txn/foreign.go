@@ -19,15 +19,35 @@ type ForeignCommit struct {
 	// MayBump says that the other cluster has transaction version 2, with which a commit raises the epoch.
 	MayBump   bool  `json:"may_bump,omitempty"`
 	TimeoutMs int32 `json:"timeout_ms"`
+	// Promotion must complete before the commit counts. It is zero if 0.8.0 has sent the commit, which then counts at once.
+	Promotion Promotion `json:"promotion,omitzero"`
+}
+
+// Promotion identifies one attempt to promote a link, by the revision that the attempt has given the link.
+type Promotion struct {
+	Link     [16]byte `json:"link"`
+	Revision int64    `json:"revision"`
+}
+
+// promotionBytes is the size of an encoded Promotion.
+const promotionBytes = 16 + 8
+
+func (p Promotion) encode() []byte {
+	return binary.BigEndian.AppendUint64(p.Link[:], uint64(p.Revision))
+}
+
+func decodePromotion(b []byte) Promotion {
+	return Promotion{[16]byte(b), int64(binary.BigEndian.Uint64(b[16:]))}
 }
 
 // foreignCommit is the stored part of a ForeignCommit.
 type foreignCommit struct {
 	producer
-	mayBump bool
+	mayBump   bool
+	promotion Promotion
 }
 
-// foreignBytes is the size of an encoded foreignCommit.
+// foreignBytes is the size of an encoded foreignCommit, without its promotion.
 const foreignBytes = 8 + 2 + 1
 
 func (f *foreignCommit) encode() []byte {
@@ -39,7 +59,7 @@ func (f *foreignCommit) encode() []byte {
 }
 
 func decodeForeign(b []byte) *foreignCommit {
-	return &foreignCommit{producer{int64(binary.BigEndian.Uint64(b)), int16(binary.BigEndian.Uint16(b[8:]))}, b[10] != 0}
+	return &foreignCommit{producer: producer{int64(binary.BigEndian.Uint64(b)), int16(binary.BigEndian.Uint16(b[8:]))}, mayBump: b[10] != 0}
 }
 
 // StoreForeign stores a commit of another cluster, and leaves any local state of its transactional id as it is. A new id is refused with
@@ -65,14 +85,26 @@ func storeForeign(t *transaction, f ForeignCommit, freshID, nowMs int64) decisio
 	switch {
 	case t != nil && t.state.preparing(): // another record would start its markers again
 		return refused(protocol.ConcurrentTransactions)
+	case t != nil && t.foreign.supersedes(f.Promotion): // a request that has been delayed
+		return refused(protocol.ProducerFenced)
 	case t == nil && (freshID == noProducerID || freshID == f.ProducerID):
 		return anotherID
 	case t == nil:
 		t = newTransaction(freshID, f.TimeoutMs, nowMs)
 	}
 	next := *t
-	next.foreign = &foreignCommit{producer{f.ProducerID, f.Epoch}, f.MayBump}
+	next.foreign = &foreignCommit{producer{f.ProducerID, f.Epoch}, f.MayBump, f.Promotion}
 	return decision{next: &next}
+}
+
+// supersedes reports whether f is from a later attempt to promote the same link.
+func (f *foreignCommit) supersedes(p Promotion) bool {
+	return f != nil && f.promotion.Link == p.Link && f.promotion.Revision > p.Revision
+}
+
+// counts reports whether the promotion of f has completed. Until then it may fail, and the producer may go on at the source.
+func (f *foreignCommit) counts(cluster Cluster) bool {
+	return f.promotion == Promotion{} || cluster.Promoted(f.promotion)
 }
 
 // isForeign reports whether p has the producer id of the other cluster. A local producer with the same id comes first.

@@ -26,6 +26,7 @@ const (
 	lastEpochTag = 7000 // transaction.lastEpoch, an int16
 	ownerTag     = 7001 // transaction.owner, a uint32
 	foreignTag   = 7002 // transaction.foreign: the producer id, the epoch and a byte for mayBump
+	promotionTag = 7003 // its promotion: the link's id and revision
 )
 
 // endingBytes is the maximum growth, in bytes, from a transaction's last Ongoing record to the record
@@ -74,6 +75,9 @@ func record(id string, t *transaction, featureLevel int16) coordinator.Record {
 		}
 		if t.foreign != nil {
 			value.UnknownTags.Set(foreignTag, t.foreign.encode())
+		}
+		if t.foreign != nil && t.foreign.promotion != (Promotion{}) {
+			value.UnknownTags.Set(promotionTag, t.foreign.promotion.encode())
 		}
 	}
 	r := tombstone(id)
@@ -131,6 +135,7 @@ func readValue(b []byte) (*transaction, error) {
 		}
 	}
 	t.partitions = with(nil, partitions)
+	var promotion Promotion
 	value.UnknownTags.Each(func(tag uint32, b []byte) {
 		switch {
 		case tag == lastEpochTag && len(b) == 2:
@@ -139,7 +144,12 @@ func readValue(b []byte) (*transaction, error) {
 			t.owner = binary.BigEndian.Uint32(b)
 		case tag == foreignTag && len(b) == foreignBytes:
 			t.foreign = decodeForeign(b)
+		case tag == promotionTag && len(b) == promotionBytes:
+			promotion = decodePromotion(b)
 		}
 	})
+	if t.foreign != nil {
+		t.foreign.promotion = promotion
+	}
 	return t, nil
 }

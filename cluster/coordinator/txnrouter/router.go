@@ -46,6 +46,11 @@ type Router struct {
 // FeatureLevel implements txn.Cluster.
 func (rt *Router) FeatureLevel() int16 { return rt.Image().Features()[metadata.TransactionFeature] }
 
+// Promoted implements txn.Cluster.
+func (rt *Router) Promoted(p txn.Promotion) bool {
+	return rt.Latest().CommitsRevision(p.Link) == p.Revision
+}
+
 // NewProducerID implements txn.Cluster.
 func (rt *Router) NewProducerID(done func(int64, error)) { rt.ProducerID(done) }
 
