@@ -20,9 +20,8 @@ import (
 const withoutCommits = "a Flink job with an exactly-once sink needs an idle checkpoint before its savepoint, or a new uid for the sink"
 
 var (
-	errPartial      = errors.New("only a promotion of all the source's topics at once copies them")
-	errHiddenTopics = errors.New("the source may hide topics from the link's user, which needs Describe on all")
-	errOldNodes     = errors.New("a node here runs an earlier release: upgrade all nodes first")
+	errPartial  = errors.New("only a promotion of all the source's topics at once copies them")
+	errOldNodes = errors.New("a node here runs an earlier release: upgrade all nodes first")
 )
 
 func commitsNotCarried(why string) operations.Reason {
@@ -37,25 +36,30 @@ func (p *promotion) noteMissingCommits(why error) {
 
 // checkWhole fails unless a snapshot has all topics that applications may write to at the source. A completed transaction does not list
 // its partitions. And a producer that stays there may begin another one in the same epoch, which its earlier commit would confirm.
-func (l *link) checkWhole(t *serial.Task, s *snapshot) error {
-	const anyTopic = "kserver.link.any.topic"
+func (l *link) checkWhole(t *serial.Task, s *snapshot, topics probes) error {
 	c, err := l.source.catalog(t, nil, false)
 	if err != nil {
 		return err
 	}
 	for name, topic := range c.topics {
-		internal := topic.internal || protocol.IsInternalTopic(name) || name == protocol.SchemasTopic
-		if s.mirrors[name] == nil && !internal && !providerTopics().MatchString(name) {
+		if s.mirrors[name] == nil && !topic.internal && forApplications(name) {
 			return errPartial
 		}
 	}
-	if c, err = l.source.catalog(t, []string{anyTopic}, false); err != nil {
+	maps.DeleteFunc(topics, func(name, _ string) bool { return !forApplications(name) })
+	if c, err = l.source.catalog(t, topics.names(), false); err != nil {
 		return err
 	}
-	if _, err := c.topic(anyTopic, metadata.UUID{}); !errors.Is(err, errTopicDeleted) { // a list silently leaves out the hidden ones
-		return errHiddenTopics
-	}
-	return nil
+	return topics.check("may hide topics", func(name string) bool {
+		_, err := c.topic(name, metadata.UUID{})
+		return err != nil && !errors.Is(err, errTopicDeleted)
+	})
+}
+
+// forApplications reports whether an application may write to a topic of that name.
+func forApplications(name string) bool {
+	internal := protocol.IsInternalTopic(name) || name == protocol.SchemasTopic || providerTopics().MatchString(name)
+	return !internal && protocol.ValidateTopicName(name) == nil
 }
 
 // checkUpgraded fails if a node runs 0.8.0. As a coordinator it would confirm a commit too early, and as the controller never.

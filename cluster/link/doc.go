@@ -38,7 +38,7 @@
 //     is in the middle of a move waits for a source that is lost.
 //
 // cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, holdup.go rule 5, topics.go, acls.go and leftovers.go rule 6,
-// omissions.go rule 7, schemas.go rule 8, commits.go rule 9, topic_settings.go rule 10, and forwarding.go
+// omissions.go rule 7, schemas.go rule 8, commits.go and source_hidden.go rule 9, topic_settings.go rule 10, and forwarding.go
 // rules 11 to 13, which forwarder.go and members.go carry out. reserved.go keeps local topics from taking the place of forwarded ones.
 //
 // # Promotion

@@ -120,7 +120,8 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 		return nil, err
 	}
 	t.Sleep(quietPeriod)
-	commits, notCarried := p.l.source.commits(t) // before the ends, which then cover their records
+	topics, ids, unread := p.l.source.probes(t)
+	commits, notCarried := p.l.source.commits(t, ids) // before the ends, which then cover their records
 	after, err := p.observe(t)
 	if err != nil {
 		return nil, err
@@ -133,12 +134,12 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	}
 	err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly || len(p.faults) > 0)
 	if len(commits) > 0 {
-		unproved := cmp.Or(p.l.checkWhole(t, after), p.l.checkUpgraded(t))
+		unproved := cmp.Or(p.l.checkWhole(t, after, topics), unread, p.l.checkUpgraded(t))
 		if unproved != nil {
 			commits, notCarried = nil, unproved
 		}
 	}
-	p.noteMissingCommits(notCarried)
+	p.noteMissingCommits(cmp.Or(notCarried, unread))
 	p.omissions = merge(p.l.missingRecords(v), merge(p.omissions, after.omissions))
 	if err == nil && len(p.faults)+len(p.conflicts) == 0 && !p.req.ValidateOnly {
 		err = p.carry(t, commits)

@@ -13,6 +13,8 @@ import (
 	"kserver/security/acl"
 )
 
+var errNoAuthorizer = errors.New("the source has no authorizer")
+
 // acls lists the source's ACLs in Kafka's form, and adds to o those that it has changed for that.
 func (s *source) acls(t *serial.Task, o *omissions) (map[acl.Binding]bool, error) {
 	resp, err := askAny[*kmsg.DescribeACLsResponse](t, s, "metadata", func() kmsg.Request {
@@ -25,7 +27,7 @@ func (s *source) acls(t *serial.Task, o *omissions) (map[acl.Binding]bool, error
 	case err != nil:
 		return nil, err
 	case protocol.ErrorCode(resp.ErrorCode) == protocol.SecurityDisabled:
-		return nil, errors.New("the source has no authorizer")
+		return nil, errNoAuthorizer
 	}
 	listed := map[acl.Binding]bool{}
 	for _, r := range resp.Resources {

@@ -29,9 +29,8 @@ const (
 )
 
 var (
-	errHiddenCommits = stopf("the source hides transactional ids from the link's user, which needs Describe on all")
-	errOldSource     = stopf("the source cannot list them before Kafka 3.0")
-	errSlowCommits   = stopf("the source lists them too slowly")
+	errOldSource   = stopf("the source cannot list them before Kafka 3.0")
+	errSlowCommits = stopf("the source lists them too slowly")
 )
 
 // listedCommit is a transactional id whose last transaction a broker of the source lists as committed.
@@ -63,8 +62,8 @@ func eachBroker(t *serial.Task, brokers []int32, ask func(*serial.Task, int32) e
 }
 
 // commits returns the completed commits of the source. It may return some together with an error, which says why others are missing.
-func (s *source) commits(t *serial.Task) (commits []txn.ForeignCommit, _ error) {
-	listed, missing := s.listCommits(t, s.m.now().Add(commitsTime))
+func (s *source) commits(t *serial.Task, ids probes) (commits []txn.ForeignCommit, _ error) {
+	listed, missing := s.listCommits(t, ids, s.m.now().Add(commitsTime))
 	byBroker := map[int32][]string{}
 	for _, c := range newestFirst(listed) { // the time may not suffice for all
 		byBroker[c.broker] = append(byBroker[c.broker], c.ID)
@@ -91,7 +90,7 @@ func (s *source) commits(t *serial.Task) (commits []txn.ForeignCommit, _ error) 
 }
 
 // listCommits asks every broker. It never asks for a coordinator, because that may create a topic.
-func (s *source) listCommits(t *serial.Task, deadline time.Time) (listed []listedCommit, _ error) {
+func (s *source) listCommits(t *serial.Task, ids probes, deadline time.Time) (listed []listedCommit, _ error) {
 	bytes, brokers := 0, s.brokerIDs()
 	err := eachBroker(t, brokers, func(t *serial.Task, broker int32) error {
 		req := kmsg.NewPtrListTransactionsRequest()
@@ -110,24 +109,25 @@ func (s *source) listCommits(t *serial.Task, deadline time.Time) (listed []liste
 			listed = append(listed, listedCommit{ForeignCommit: txn.ForeignCommit{ID: state.TransactionalID}, broker: broker})
 		}
 		if broker == brokers[0] {
-			err = s.checkCommitsShown(t, broker, deadline)
+			err = s.checkCommitsShown(t, broker, ids, deadline)
 		}
 		return cmp.Or(err, refusal(resp.ErrorCode, "Describe on the transactional ids"))
 	})
 	return listed, err
 }
 
-// checkCommitsShown fails unless the link's user may describe any transactional id. A list silently leaves out the others.
-func (s *source) checkCommitsShown(t *serial.Task, broker int32, deadline time.Time) error {
-	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"kserver.link.any.id"}}
+// checkCommitsShown fails unless the link's user may describe any transactional id.
+func (s *source) checkCommitsShown(t *serial.Task, broker int32, ids probes, deadline time.Time) error {
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids.names()}
 	resp, err := askBefore[*kmsg.DescribeTransactionsResponse](t, s, broker, req, deadline)
-	switch {
-	case err != nil || len(resp.TransactionStates) != 1:
+	if err != nil || len(resp.TransactionStates) != len(ids) {
 		return cmp.Or(err, errOmitted)
-	case protocol.ErrorCode(resp.TransactionStates[0].ErrorCode) == protocol.TransactionalIDAuthorizationFailed:
-		return errHiddenCommits
 	}
-	return nil
+	denied := map[string]bool{}
+	for _, state := range resp.TransactionStates {
+		denied[state.TransactionalID] = protocol.ErrorCode(state.ErrorCode) == protocol.TransactionalIDAuthorizationFailed
+	}
+	return ids.check("hides transactional ids", func(id string) bool { return denied[id] })
 }
 
 // seriesOf returns a transactional id without its last number. Flink leaves such a series for each task, with an id for each checkpoint.

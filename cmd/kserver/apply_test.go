@@ -11,14 +11,14 @@ import (
 )
 
 // adminAndAnn starts a broker with ACLs, and returns a super user and the user ann, who has no permissions.
-func adminAndAnn(t *testing.T) (admin, ann user) {
+func adminAndAnn(t *testing.T, more ...configs.Setting) (admin, ann user) {
 	t.Helper()
 	secured := testport.Address(t)
-	open := startBroker(t, configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://"+secured),
+	open := startBroker(t, append(more, configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://"+secured),
 		configs.FlagSetting("sasl.enabled.mechanisms", "PLAIN"),
 		configs.FlagSetting("listener.name.sasl_plaintext.plain.sasl.jaas.config", plainModule+` user_ann="secret";`),
 		configs.FlagSetting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-		configs.FlagSetting("super.users", "User:ANONYMOUS"))
+		configs.FlagSetting("super.users", "User:ANONYMOUS"))...)
 	home := writeProfile(t, "ann", "bootstrap.servers="+secured+"\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
 		"sasl.jaas.config="+plainModule+` username="ann" password="secret";`)
 	return user{t, []string{cli.EnvBootstrap + "=" + open}}, user{t, []string{home, cli.EnvProfile + "=ann"}}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"kserver/client/cli"
+	"kserver/cluster/configs"
 	"kserver/protocol"
 )
 
@@ -114,7 +115,7 @@ func TestPartialPromotionCarriesNoCommits(t *testing.T) {
 func TestDryRunNamesCommitsInAdvance(t *testing.T) {
 	t.Parallel()
 	source := imitate(t, func(x exchange) {
-		if resp, ok := x.resp.(*kmsg.MetadataResponse); ok && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode != 0 {
+		if resp, ok := x.resp.(*kmsg.MetadataResponse); ok && len(resp.Topics) > 0 && resp.Topics[0].ErrorCode != 0 {
 			resp.Topics[0].ErrorCode = int16(protocol.TopicAuthorizationFailed)
 		}
 	})
@@ -193,3 +194,45 @@ func TestCommitsThatAreNotCarriedAreNamed(t *testing.T) {
 	u.contains(exitOK, "link promote prod --dry-run", "the source hides transactional ids", "an idle checkpoint")
 	u.contains(exitOK, "link failover prod --dry-run", "a failover copies none", "an idle checkpoint")
 }
+
+// A source that allows everyone where it has no ACL hides just the names that have one.
+func TestCommitsOfASourceThatAllowsEveryone(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		acls  []string
+		named string
+		want  protocol.ErrorCode
+	}{
+		"a topic is hidden":                {[]string{"app --topic pay all"}, "needs Describe on pay)", unknownCommit},
+		"a prefix is hidden":               {[]string{"app --topic pay --prefixed all", "ann --topic pay describe"}, "the prefix pay", unknownCommit},
+		"ACLs are hidden":                  {[]string{"app --cluster all"}, "Describe on the cluster", unknownCommit},
+		"an id is hidden":                  {[]string{"app --transactional-id guarded all"}, "needs Describe on guarded)", protocol.None},
+		"no application's topic is hidden": {acls: []string{"app --topic __amazon_msk_canary all", "app --topic orders.* all"}},
+		"nothing is hidden": {acls: []string{
+			"app --topic pay --prefixed all", "app --transactional-id guarded all", "app --cluster all",
+			"ann --topic * describe read describe_configs", "ann --transactional-id * describe", "ann --cluster describe",
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source, ann := adminAndAnn(t, configs.FlagSetting("allow.everyone.if.no.acl.found", "true"))
+			u := linkTargetFor(ann)
+			source.run(exitOK, words("topic create orders")...)
+			for _, acl := range c.acls {
+				source.run(exitOK, words("acl add --user "+acl)...)
+			}
+			commit := transactAsKafka3(t, bootstrapOf(source), "job", new(kgo.TryCommit), "orders")
+			u.run(exitOK, words("link create prod --source-config ann.properties --topics .*")...)
+			u.awaitMirrored(2)
+			for _, flag := range []string{" --dry-run", ""} {
+				said, _ := u.run(exitOK, words("link promote prod"+flag)...)
+				if strings.Contains(said, "completed transactions") != (c.named != "") || !strings.Contains(said, c.named) {
+					t.Errorf("%q is not the omission in %s", c.named, said)
+				}
+			}
+			expectEndTxn(t, bootstrapOf(u), commit, c.want)
+		})
+	}
+}
+
+func bootstrapOf(u user) string { return strings.TrimPrefix(u.environ[0], cli.EnvBootstrap+"=") }
