@@ -39,7 +39,7 @@ type listedCommit struct {
 	broker int32
 	// startMs is when the transaction began. It and all of ForeignCommit but the ID are zero until describeCommits.
 	startMs int64
-	// newer counts the newer commits of its series; see newestFirst.
+	// newer counts the newer commits of its series, up to two; see newestFirst.
 	newer int
 }
 
@@ -79,10 +79,11 @@ func (s *source) commits(t *serial.Task, ids probes) (commits []txn.ForeignCommi
 	for i, c := range newestFirst(described) {
 		bytes += len(c.ID)
 		if i == maxCommits || bytes > maxCommitBytes {
-			if c.newer < 2 { // otherwise every series has its latest commits, which are all that a restore repeats
-				missing = cmp.Or(missing, fmt.Errorf("the source has more than the %d that are copied", i))
+			dropped := fmt.Errorf("%d of %d exceed the limit; each Flink task's last two come first", len(described)-i, len(described))
+			if other := cmp.Or(missing, err); other != nil {
+				dropped = fmt.Errorf("%w; %w", dropped, other)
 			}
-			break
+			return commits, dropped
 		}
 		commits = append(commits, c.ForeignCommit)
 	}
@@ -133,8 +134,9 @@ func (s *source) checkCommitsShown(t *serial.Task, broker int32, ids probes, dea
 // seriesOf returns a transactional id without its last number. Flink leaves such a series for each task, with an id for each checkpoint.
 func seriesOf(id string) string { return strings.TrimRight(id, "0123456789") }
 
-// newestFirst sorts commits so that a limit drops the least useful. The newest of every series come first: by their time, or else
-// by their number. Producer ids have no order, because each broker takes them from its own block.
+// newestFirst sorts commits so that a limit drops the least useful. The last two of every series come first, which are all that a restore
+// repeats, and then the newest: by their time, or else by their number. Producer ids have no order, because each broker takes them from
+// its own block.
 func newestFirst(listed []listedCommit) []listedCommit {
 	slices.SortFunc(listed, func(a, b listedCommit) int {
 		return cmp.Or(cmp.Compare(b.startMs, a.startMs), cmp.Compare(len(b.ID), len(a.ID)), cmp.Compare(b.ID, a.ID))
@@ -142,7 +144,7 @@ func newestFirst(listed []listedCommit) []listedCommit {
 	seen := map[string]int{}
 	for i := range listed {
 		series := seriesOf(listed[i].ID)
-		listed[i].newer = seen[series]
+		listed[i].newer = min(seen[series], 2)
 		seen[series]++
 	}
 	slices.SortStableFunc(listed, func(a, b listedCommit) int { return cmp.Compare(a.newer, b.newer) })

@@ -143,7 +143,7 @@ func TestRefusedPromotionCarriesNoCommits(t *testing.T) {
 // The source has more commits than are carried, and the order of their producer ids says nothing about their age.
 func TestPromotionCarriesTheNewestOfEachSeries(t *testing.T) {
 	t.Parallel()
-	const tasks, checkpoints = 16, 720
+	const tasks, checkpoints, workers = 16, 720, 1008
 	states, newest := map[string]kmsg.DescribeTransactionsResponseTransactionState{}, map[int]string{}
 	for task := range tasks {
 		for age := range checkpoints {
@@ -158,6 +158,13 @@ func TestPromotionCarriesTheNewestOfEachSeries(t *testing.T) {
 			}
 			newest[task] = cmp.Or(newest[task], id)
 		}
+	}
+	for age := range workers { // independent producers, whose only commits are the newest
+		id := fmt.Sprintf("worker-%d", age)
+		states[id] = kmsg.DescribeTransactionsResponseTransactionState{
+			TransactionalID: id, State: "CompleteCommit", TimeoutMillis: 60_000, StartTimestamp: int64(checkpoints + workers - age),
+		}
+		newest[tasks] = id // the oldest of them
 	}
 	source := imitate(t, func(x exchange) {
 		switch resp := x.resp.(type) {
@@ -175,7 +182,9 @@ func TestPromotionCarriesTheNewestOfEachSeries(t *testing.T) {
 	source.real.run(exitOK, words("produce orders -v a")...)
 	u, to := linkTo(t, source.leader.String(), "--topics .*")
 	u.awaitMirrored(1)
-	u.run(exitOK, words("link promote prod")...)
+	for _, flag := range []string{" --dry-run", ""} {
+		u.contains(exitOK, "link promote prod"+flag, "2528 of 12528 exceed the limit")
+	}
 	for _, id := range newest {
 		expectEndTxn(t, to, &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: states[id].ProducerID, Commit: true}, protocol.None)
 	}
