@@ -52,9 +52,9 @@ func (s *secondSite) transactOnce(end kmsg.EndTxnRequest) {
 }
 
 func (w *world) expectEnd(end *kmsg.EndTxnRequest, want protocol.ErrorCode) {
-	w.jobCoordinator(end.TransactionalID)
+	node := w.jobCoordinator(end.TransactionalID)
 	w.run(promptly, nil) // it may be new, and load
-	if r, _ := w.call(w.jobCoordinator(end.TransactionalID), clientPort, end).(*kmsg.EndTxnResponse); r == nil || protocol.ErrorCode(r.ErrorCode) != want {
+	if r, _ := w.call(node, clientPort, end).(*kmsg.EndTxnResponse); r == nil || protocol.ErrorCode(r.ErrorCode) != want {
 		w.failf("EndTxn gets %+v, expected %s", r, want)
 	}
 }

@@ -212,11 +212,11 @@ func TestCommitsOfASourceThatAllowsEveryone(t *testing.T) {
 		named string
 		want  protocol.ErrorCode
 	}{
-		"a topic is hidden":                {[]string{"app --topic pay all"}, "needs Describe on pay)", unknownCommit},
-		"a prefix is hidden":               {[]string{"app --topic pay --prefixed all", "ann --topic pay describe"}, "the prefix pay", unknownCommit},
-		"ACLs are hidden":                  {[]string{"app --cluster all"}, "Describe on the cluster", unknownCommit},
-		"an id is hidden":                  {[]string{"app --transactional-id guarded all"}, "needs Describe on guarded)", protocol.None},
-		"no application's topic is hidden": {acls: []string{"app --topic __amazon_msk_canary all", "app --topic orders.* all"}},
+		"a topic is hidden":  {[]string{"app --topic pay all"}, "needs Describe on pay)", unknownCommit},
+		"a prefix is hidden": {[]string{"app --topic pay --prefixed all", "ann --topic pay describe"}, "the prefix pay", unknownCommit},
+		"ACLs are hidden":    {[]string{"app --cluster all"}, "Describe on the cluster", unknownCommit},
+		"an id is hidden":    {[]string{"app --transactional-id guarded all"}, "needs Describe on guarded)", protocol.None},
+		"no topic counts":    {acls: []string{"app --topic __amazon_msk_canary all", "app --topic orders.* all"}},
 		"nothing is hidden": {acls: []string{
 			"app --topic pay --prefixed all", "app --transactional-id guarded all", "app --cluster all",
 			"ann --topic * describe read describe_configs", "ann --transactional-id * describe", "ann --cluster describe",
