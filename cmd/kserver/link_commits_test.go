@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"kserver/client/cli"
+	"kserver/cluster/configs"
 	"kserver/protocol"
 )
 
@@ -114,7 +115,7 @@ func TestPartialPromotionCarriesNoCommits(t *testing.T) {
 func TestDryRunNamesCommitsInAdvance(t *testing.T) {
 	t.Parallel()
 	source := imitate(t, func(x exchange) {
-		if resp, ok := x.resp.(*kmsg.MetadataResponse); ok && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode != 0 {
+		if resp, ok := x.resp.(*kmsg.MetadataResponse); ok && len(resp.Topics) > 0 && resp.Topics[0].ErrorCode != 0 {
 			resp.Topics[0].ErrorCode = int16(protocol.TopicAuthorizationFailed)
 		}
 	})
@@ -142,7 +143,7 @@ func TestRefusedPromotionCarriesNoCommits(t *testing.T) {
 // The source has more commits than are carried, and the order of their producer ids says nothing about their age.
 func TestPromotionCarriesTheNewestOfEachSeries(t *testing.T) {
 	t.Parallel()
-	const tasks, checkpoints = 16, 720
+	const tasks, checkpoints, workers = 16, 720, 1008
 	states, newest := map[string]kmsg.DescribeTransactionsResponseTransactionState{}, map[int]string{}
 	for task := range tasks {
 		for age := range checkpoints {
@@ -157,6 +158,13 @@ func TestPromotionCarriesTheNewestOfEachSeries(t *testing.T) {
 			}
 			newest[task] = cmp.Or(newest[task], id)
 		}
+	}
+	for age := range workers { // independent producers, whose only commits are the newest
+		id := fmt.Sprintf("worker-%d", age)
+		states[id] = kmsg.DescribeTransactionsResponseTransactionState{
+			TransactionalID: id, State: "CompleteCommit", TimeoutMillis: 60_000, StartTimestamp: int64(checkpoints + workers - age),
+		}
+		newest[tasks] = id // the oldest of them
 	}
 	source := imitate(t, func(x exchange) {
 		switch resp := x.resp.(type) {
@@ -174,7 +182,9 @@ func TestPromotionCarriesTheNewestOfEachSeries(t *testing.T) {
 	source.real.run(exitOK, words("produce orders -v a")...)
 	u, to := linkTo(t, source.leader.String(), "--topics .*")
 	u.awaitMirrored(1)
-	u.run(exitOK, words("link promote prod")...)
+	for _, flag := range []string{" --dry-run", ""} {
+		u.contains(exitOK, "link promote prod"+flag, "2528 of 12528 exceed the limit")
+	}
 	for _, id := range newest {
 		expectEndTxn(t, to, &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: states[id].ProducerID, Commit: true}, protocol.None)
 	}
@@ -193,3 +203,45 @@ func TestCommitsThatAreNotCarriedAreNamed(t *testing.T) {
 	u.contains(exitOK, "link promote prod --dry-run", "the source hides transactional ids", "an idle checkpoint")
 	u.contains(exitOK, "link failover prod --dry-run", "a failover copies none", "an idle checkpoint")
 }
+
+// A source that allows everyone where it has no ACL hides just the names that have one.
+func TestCommitsOfASourceThatAllowsEveryone(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		acls  []string
+		named string
+		want  protocol.ErrorCode
+	}{
+		"a topic is hidden":  {[]string{"app --topic pay all"}, "needs Describe on pay)", unknownCommit},
+		"a prefix is hidden": {[]string{"app --topic pay --prefixed all", "ann --topic pay describe"}, "the prefix pay", unknownCommit},
+		"ACLs are hidden":    {[]string{"app --cluster all"}, "Describe on the cluster", unknownCommit},
+		"an id is hidden":    {[]string{"app --transactional-id guarded all"}, "needs Describe on guarded)", protocol.None},
+		"no topic counts":    {acls: []string{"app --topic __amazon_msk_canary all", "app --topic orders.* all"}},
+		"nothing is hidden": {acls: []string{
+			"app --topic pay --prefixed all", "app --transactional-id guarded all", "app --cluster all",
+			"ann --topic * describe read describe_configs", "ann --transactional-id * describe", "ann --cluster describe",
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source, ann := adminAndAnn(t, configs.FlagSetting("allow.everyone.if.no.acl.found", "true"))
+			u := linkTargetFor(ann)
+			source.run(exitOK, words("topic create orders")...)
+			for _, acl := range c.acls {
+				source.run(exitOK, words("acl add --user "+acl)...)
+			}
+			commit := transactAsKafka3(t, bootstrapOf(source), "job", new(kgo.TryCommit), "orders")
+			u.run(exitOK, words("link create prod --source-config ann.properties --topics .*")...)
+			u.awaitMirrored(2)
+			for _, flag := range []string{" --dry-run", ""} {
+				said, _ := u.run(exitOK, words("link promote prod"+flag)...)
+				if strings.Contains(said, "completed transactions") != (c.named != "") || !strings.Contains(said, c.named) {
+					t.Errorf("%q is not the omission in %s", c.named, said)
+				}
+			}
+			expectEndTxn(t, bootstrapOf(u), commit, c.want)
+		})
+	}
+}
+
+func bootstrapOf(u user) string { return strings.TrimPrefix(u.environ[0], cli.EnvBootstrap+"=") }
