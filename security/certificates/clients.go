@@ -14,8 +14,8 @@ import (
 // ErrLapsed means that the certificate of an open connection has expired, or that its CA has left the trust store.
 var ErrLapsed = errors.New("the certificate has expired, or its CA is not trusted any more")
 
-// refusesClients describes a listener with Trust.StandIn.
-const refusesClients = "refuses all client certificates, because a secret of its trust store is lost"
+// refusesClients describes a listener with trustLost.
+const refusesClients = "refuses all client certificates, because it cannot apply its dynamic trust store"
 
 // CheckRevoked returns an error that wraps ErrRevoked or ErrLapsed if the client of an open connection would be refused now.
 // s and state may be nil.

@@ -44,7 +44,7 @@ type Store struct {
 	// clientCA is the last intermediate CA with a revocation list that a client has shown.
 	clientCA atomic.Pointer[x509.Certificate]
 	recheck  atomic.Int64 // see recheckAfter
-	// trustLost is set from a Configure with Trust.StandIn, even a failed one, until settings without it are in use.
+	// trustLost means that the trust store in use is not the intended one; see noteTrust.
 	trustLost atomic.Bool
 
 	mu      sync.Mutex
@@ -276,13 +276,9 @@ func (s *Store) Configure(cfg *Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.updateState()
-	if cfg.Trust.StandIn {
-		s.trustLost.Store(true)
-		s.recheckAfter(0)
-	}
 	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
 		s.wanted = nil
-		s.trustLost.Store(cfg.Trust.StandIn)
+		s.noteTrust(cfg)
 		s.reload()
 		return nil
 	}
@@ -291,6 +287,7 @@ func (s *Store) Configure(cfg *Config) error {
 
 // configure applies cfg, or keeps it in s.wanted. The caller holds s.mu.
 func (s *Store) configure(cfg *Config) error {
+	defer s.noteTrust(cfg)
 	files := cfg.statFiles()
 	next, err := s.next(cfg)
 	if err != nil {
@@ -299,8 +296,16 @@ func (s *Store) configure(cfg *Config) error {
 	}
 	s.replace(next)
 	s.files, s.wanted = files, nil
-	s.trustLost.Store(cfg.Trust.StandIn)
 	return nil
+}
+
+// noteTrust refuses clients unless the trust store in use is the intended one. Another may have a CA that has been removed.
+func (s *Store) noteTrust(wanted *Config) {
+	lost := wanted.Trust.StandIn || wanted.Trust != s.current.Load().cfg.Trust
+	s.trustLost.Store(lost)
+	if lost {
+		s.recheckAfter(0)
+	}
 }
 
 // Check returns an error if the current settings must not be changed to cfg.

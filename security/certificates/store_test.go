@@ -348,3 +348,24 @@ func TestConfigureIsRetried(t *testing.T) {
 		}
 	}
 }
+
+// The trust store in use may have a CA that the new one has removed.
+func TestClientsAreRefusedUntilTheNewTrustStoreLoads(t *testing.T) {
+	ours, dir := certificatestest.New(t, "Ours"), t.TempDir()
+	inline := append(trusting(ours.Issue(t, "broker", nil, "broker"), ours), "client.auth", "required")
+	server, client := open(t, Options{}, inline), open(t, Options{}, trusting(ours.Issue(t, "client", nil), ours))
+	want, err := read(t, inline)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want.Trust.Certificates, want.Trust.Location = "", filepath.Join(dir, "ca.pem")
+	if server.Configure(want) == nil {
+		t.Fatal("a missing file is accepted")
+	}
+	if _, refusal, _ := handshake(t, server.Server(), client.Client("broker")); refusal == nil || len(server.State().Invalid) != 1 {
+		t.Errorf("the handshake ends with %v, and health gets %q", refusal, server.State().Invalid)
+	}
+	certificatestest.File(t, dir, "ca.pem", ours.Certificate)
+	server.Refresh()
+	connect(t, server.Server(), client.Client("broker"))
+}
