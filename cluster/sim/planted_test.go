@@ -45,7 +45,7 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.MirrorOffsetsEarly:     13,
 	planted.MirrorMissesTombstones: 52,
 	planted.MirrorTrustsSource:     6,
-	planted.MirrorAcksPastCut:      109,
+	planted.MirrorAcksPastCut:      385,
 	planted.MirrorForgetsForwarded: 1,
 }
 
