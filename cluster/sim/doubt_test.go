@@ -74,6 +74,28 @@ func TestSoleLeaderReturnsFromCrashes(t *testing.T) {
 	}
 }
 
+// The first broker to return leaves an ISR that could commit without it, so it is no candidate.
+func TestUnusedPartitionReturnsInTurn(t *testing.T) {
+	t.Parallel()
+	runOutage(t, layout(1, 0, 3), 3, 2, false, func(w *world, a, b *machine) {
+		w.createTopic(newTopic("unused", 1, 3))
+		w.run(100*time.Millisecond, nil)
+		controller, brokers := w.controller(), []*machine{a, b, w.thirdBroker(a, b)}
+		for _, m := range append(brokers, controller) {
+			m.die(true)
+		}
+		controller.start()
+		w.startInTurn(brokers...)
+		w.expectWrites()
+		if p := w.checks.logNamed(partition{"unused", 0}).state; p.Leader == metadata.NoLeader {
+			w.failf("the partition has no leader: %+v", p)
+		}
+		if n := w.controller().Requests().Controller.Metrics().UncleanElections.Load(); n > 0 {
+			w.failf("%d elections count as unclean", n)
+		}
+	})
+}
+
 func TestRecordsWithAcksOneOutliveACrashOfTheSoleLeader(t *testing.T) {
 	t.Parallel()
 	for _, noteLost := range []bool{false, true} {

@@ -132,10 +132,7 @@ func (pc *partitionChange) electByWitnesses(running, missing []int32, ends map[i
 	case len(unread) > 0:
 		return Wait{unreadable, unread}
 	}
-	pc.plan.Unused[pc.id()] = !slices.ContainsFunc(pc.Replicas, func(id int32) bool {
-		end, answered := ends[id]
-		return !answered || end.Offset != 0 || !pc.candidate(id)
-	})
+	pc.plan.Unused[pc.id()] = pc.unused(ends)
 	leader := pc.likeliest(pc.longest(ends, pc.candidate))
 	if witnesses == 0 && !pc.allComparable() {
 		leader = pc.withoutAnswers(running, leader)
@@ -144,6 +141,16 @@ func (pc *partitionChange) electByWitnesses(running, missing []int32, ends map[i
 		return Wait{notComparable, idset.Without(running, idset.Select(running, pc.comparable)...)}
 	}
 	return Wait{}
+}
+
+// unused reports whether all replicas are empty, among them two that would have had any committed record. More cannot be asked
+// for: after a power failure, the first brokers to return leave an ISR that could commit without them.
+func (pc *partitionChange) unused(ends map[int32]metadata.LogEnd) bool {
+	mayHaveRecords := func(id int32) bool {
+		end, answered := ends[id]
+		return !answered || end.Offset != 0
+	}
+	return !slices.ContainsFunc(pc.Replicas, mayHaveRecords) && len(idset.Select(pc.Replicas, pc.candidate)) >= enoughWitnesses
 }
 
 // worthWaitingFor reports whether a comparison needs a replica that cannot lead now. Even one that is not a candidate
