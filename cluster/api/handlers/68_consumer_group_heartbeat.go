@@ -27,6 +27,12 @@ func handle68ConsumerGroupHeartbeat(b *Broker, r *Request) {
 		b.Groups.ConsumerGroupHeartbeat(client, req, func(resp *kmsg.ConsumerGroupHeartbeatResponse) { r.Reply(resp) })
 	}
 	admitted := ifAdmitted(r, consumerRefusal, heartbeat)
+	if req.MemberEpoch > 0 { // a refusal would end its session, while it goes on reading its other topics
+		admitted = func(err *protocol.Error) {
+			client.Held = err != nil
+			heartbeat()
+		}
+	}
 	switch {
 	case req.MemberEpoch < 0:
 		heartbeat()

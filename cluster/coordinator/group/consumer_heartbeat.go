@@ -38,14 +38,14 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	s.refreshPatterns(ev, g, client)
 	// A mirror that this heartbeat has found is left to the next one, which its link checks first.
 	foundMirror := !resubscribed && g.epoch != epoch && s.mayGetMirror(g)
-	if !foundMirror {
+	before, owned := m.assigned, ownedPartitions(req.Topics)
+	if !client.Held && !foundMirror {
 		if err := s.assignConsumers(ev, g); err != nil {
 			return nil, err
 		}
-	}
-	before, owned := m.assigned, ownedPartitions(req.Topics)
-	if err := s.reconcile(ev, g, m, owned, resubscribed); err != nil {
-		return nil, err
+		if err := s.reconcile(ev, g, m, owned, resubscribed); err != nil {
+			return nil, err
+		}
 	}
 
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()

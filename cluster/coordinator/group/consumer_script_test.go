@@ -37,7 +37,8 @@ func (s *script) consume(a args) {
 		topic, p := splitPartition(s.t, x)
 		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: s.topics.id(topic), Partitions: []int32{p}})
 	}
-	s.coordinator.ConsumerGroupHeartbeat(group.Client{ID: "c", Host: "/10.0.0.1"}, req, func(r *kmsg.ConsumerGroupHeartbeatResponse) {
+	client := group.Client{ID: "c", Host: "/10.0.0.1", Held: a.d.HasArg("held")}
+	s.coordinator.ConsumerGroupHeartbeat(client, req, func(r *kmsg.ConsumerGroupHeartbeatResponse) {
 		var b strings.Builder
 		fmt.Fprintf(&b, "%s: %v", a.name(), protocol.ErrorCode(r.ErrorCode))
 		if r.ErrorMessage != nil {

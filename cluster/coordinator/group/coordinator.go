@@ -17,6 +17,8 @@ type Client struct {
 	// MaySee and MayCreate check the client's ACLs for a topic; nil allows every topic. They may be
 	// called from any goroutine.
 	MaySee, MayCreate func(topic string) bool
+	// Held means that a member of a consumer group waits for a cluster link. It keeps its session and its partitions, and gets no others.
+	Held bool
 }
 
 // Coordinator is the group coordinator of one broker, for the partitions of

@@ -34,7 +34,7 @@ import (
 //	fetch a groups=(g) [topics=(t-0)] [stable v=]
 //	describe a groups=(g) [v=] ; list a [states=() types=()]
 //	delete-groups a groups=(g) ; delete-offsets a group=g topics=(t-0)
-//	consume a [group= member= epoch= topics=(t) regex= owned=(t-0) instance= rack= assignor= rebalance= v=]
+//	consume a [group= member= epoch= topics=(t) regex= owned=(t-0) instance= rack= assignor= rebalance= held v=]
 //	describe-consumers a [groups=(g)]
 //	streams-config x [delay=0 standbys=0 max-size= tags=(zone) lag= offsets-every= refuse]
 //	stream a [group= member= epoch= topology=map topology-epoch= process= owned=(0-0) standby=(0-1) endpoint= endpoints= rebalance= shutdown]
