@@ -2,6 +2,7 @@ package configs
 
 import (
 	"crypto/ecdh"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -220,8 +221,8 @@ func (b *Broker) bind() {
 	b.Storage.refreshCordoned(b.values)
 }
 
-// refresh updates the typed fields of the dynamic keys from b.values.
-func (b *Broker) refresh() {
+// refresh updates the typed fields of the dynamic keys from b.values. It returns an error for each listener with invalid settings.
+func (b *Broker) refresh() (invalid []error) {
 	b.bind()
 	b.Remote.refresh(b.values)
 	if limits, _, err := connectionLimits(b.values); err == nil { // on error, keep the previous limits
@@ -230,26 +231,32 @@ func (b *Broker) refresh() {
 	if cleaner, _, err := cleanerConfig(b.values); err == nil {
 		b.Storage.Cleaner = cleaner
 	}
-	if security, err := b.listenerSecurity(); err == nil {
-		b.Network.Security = security
-	}
+	b.Network.Security, invalid = b.listenerSecurity()
+	return invalid
 }
 
-// listenerSecurity returns Network.Security with the certificate settings from the current values.
-func (b *Broker) listenerSecurity() (map[string]Security, error) {
+// listenerSecurity returns Network.Security with the certificate settings from the current values. A listener for which they are
+// invalid keeps its settings, but trusts no client by them if it has a dynamic trust store.
+func (b *Broker) listenerSecurity() (_ map[string]Security, invalid []error) {
 	security := maps.Clone(b.Network.Security)
-	for name, s := range security {
+	for _, name := range slices.Sorted(maps.Keys(security)) {
+		s, settings := security[name], forListener(b.values, name)
 		if s.TLS == nil {
 			continue
 		}
-		var err error
-		if s.TLS, err = forListener(b.values, name).tls(s.Protocol); err != nil {
-			return nil, fmt.Errorf("listener %s: %w", name, err)
+		next, err := settings.tls(s.Protocol)
+		if err != nil {
+			invalid = append(invalid, fmt.Errorf("listener %s: %w", name, err))
+			next = &TLS{new(*s.TLS.Certificates), s.TLS.Users}
 		}
-		b.markStandIns(name, s.TLS.Certificates)
+		b.markStandIns(name, next.Certificates)
+		if err != nil && len(withGroups(b.own, []string{settings.prefixes[0] + "ssl.truststore.location"})) > 0 {
+			next.Certificates.Trust.StandIn = true
+		}
+		s.TLS = next
 		security[name] = s
 	}
-	return security, nil
+	return security, invalid
 }
 
 // CertificateChange reports whether key is a per-listener certificate setting. Only the broker that
@@ -269,7 +276,8 @@ func (l *Live) Preview(own map[string]string, set []string) (map[string]Security
 		}
 	}
 	next, _ := l.overlaySealed(l.Current().shared, own)
-	return next.listenerSecurity()
+	security, invalid := next.listenerSecurity()
+	return security, errors.Join(invalid...)
 }
 
 // checkWorkersChange validates a dynamic change of num.io.threads, with Kafka's limits.
@@ -379,7 +387,7 @@ func (b *Broker) overlay(shared, own map[string]string) (_ *Broker, idle []error
 			more = append(more, fmt.Errorf("records are synced: %w", err))
 		}
 	}
-	next.refresh()
+	more = append(more, next.refresh()...)
 	return &next, append(idle, more...)
 }
 

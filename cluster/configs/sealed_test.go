@@ -50,6 +50,8 @@ func TestLostSecretAdmitsNoRemovedCA(t *testing.T) {
 		"key store, after a change of CA": {issuer: removed, dynamic: lostKeys, good: true},
 		"trust store":                     {issuer: kept, dynamic: lostTrust},
 		"trust store, and missing keys":   {issuer: kept, dynamic: append([]string{"keystore.location", "missing"}, lostTrust...)},
+		"invalid settings":                {issuer: kept, dynamic: []string{"truststore.location", one, "truststore.certificates", "x"}},
+		"missing keys":                    {issuer: kept, dynamic: []string{"keystore.location", "missing", "truststore.location", one}, good: true},
 		"the file's own trust store":      {kept, []string{"truststore.location", both, "truststore.password", ""}, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -292,11 +292,26 @@ func (s *Store) configure(cfg *Config) error {
 	next, err := s.next(cfg)
 	if err != nil {
 		s.wanted = cfg
+		s.configureTrust(cfg.Trust)
 		return err
 	}
 	s.replace(next)
 	s.files, s.wanted = files, nil
 	return nil
+}
+
+// configureTrust applies only a trust store, if it can, so that a fault of the key store locks no client out.
+func (s *Store) configureTrust(trust Trust) {
+	cfg := *s.current.Load().cfg
+	if cfg.Trust == trust {
+		return
+	}
+	cfg.Trust, cfg.Keys.StandIn = trust, true
+	files := cfg.statFiles()
+	if next, err := s.next(&cfg); err == nil {
+		s.replace(next)
+		s.files = files
+	}
 }
 
 // noteTrust refuses clients unless the trust store in use is the intended one. Another may have a CA that has been removed.
