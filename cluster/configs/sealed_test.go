@@ -41,6 +41,8 @@ func TestLostSecretAdmitsNoRemovedCA(t *testing.T) {
 	one := certificatestest.File(t, dir, "one.pem", kept.Certificate)
 	lostKeys := []string{"keystore.type", "PKCS12", "keystore.location", "new.p12", "keystore.password", "x", "truststore.location", one}
 	lostTrust := []string{"truststore.type", "PKCS12", "truststore.location", "new.p12", "truststore.password", "x"}
+	invalid := []string{"truststore.location", one, "truststore.certificates", "x"}
+	missingKeys := []string{"keystore.location", "missing", "truststore.location", one}
 	for name, c := range map[string]struct {
 		issuer    *certificatestest.Authority // of the certificate in the broker's file
 		dynamic   []string
@@ -50,8 +52,8 @@ func TestLostSecretAdmitsNoRemovedCA(t *testing.T) {
 		"key store, after a change of CA": {issuer: removed, dynamic: lostKeys, good: true},
 		"trust store":                     {issuer: kept, dynamic: lostTrust},
 		"trust store, and missing keys":   {issuer: kept, dynamic: append([]string{"keystore.location", "missing"}, lostTrust...)},
-		"invalid settings":                {issuer: kept, dynamic: []string{"truststore.location", one, "truststore.certificates", "x"}},
-		"missing keys":                    {issuer: kept, dynamic: []string{"keystore.location", "missing", "truststore.location", one}, good: true},
+		"invalid settings":                {issuer: kept, dynamic: invalid},
+		"missing keys":                    {issuer: kept, dynamic: missingKeys, good: true},
 		"the file's own trust store":      {kept, []string{"truststore.location", both, "truststore.password", ""}, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {

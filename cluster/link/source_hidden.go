@@ -51,7 +51,7 @@ func probesFor(listed map[acl.Binding]bool, kind acl.Resource) probes {
 	all := probes{"kserver.link.any": allNames} // a provider's own roles are not among the ACLs
 	for prefix, needs := range prefixes {
 		for _, c := range "_-0123456789abcdefghijklmnopqrstuvwxyz" {
-			if name := prefix + string(c); named[name] == "" && prefixes[name] == "" { // so no longer ACL applies to it
+			if name := prefix + string(c); named[name] == "" && prefixes[name] == "" { // so no more specific ACL applies to it
 				all[name] = needs
 				break
 			}

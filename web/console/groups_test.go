@@ -136,7 +136,8 @@ func TestAStuckGroupIsMarkedAtTheFirstLook(t *testing.T) {
 	defer cl.Close()
 	commit := func(offset int64, ago time.Duration) {
 		partitions := []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, Timestamp: time.Now().Add(-ago).UnixMilli()}}
-		req := &kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: partitions}}}
+		topic := kmsg.OffsetCommitRequestTopic{Topic: "t", Partitions: partitions}
+		req := &kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{topic}}
 		if _, err := req.RequestWith(t.Context(), cl); err != nil {
 			t.Fatal(err)
 		}
