@@ -63,7 +63,7 @@ func (s *shard) joinClassicMember(ev *coordinator.Event, g *consumerGroup, r joi
 	if err := s.assignConsumers(ev, g); err != nil {
 		return nil, err
 	}
-	if err := s.reconcile(ev, g, m, &said.owned, resubscribed); err != nil {
+	if err := s.reconcile(ev, g, m, &said.owned, resubscribed, false); err != nil {
 		return nil, err
 	}
 	s.awaitClassic(ev, g, m, "the member failed to sync within its rebalance timeout")

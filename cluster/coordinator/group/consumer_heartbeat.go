@@ -38,14 +38,12 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	s.refreshPatterns(ev, g, client)
 	// A mirror that this heartbeat has found is left to the next one, which its link checks first.
 	foundMirror := !resubscribed && g.epoch != epoch && s.mayGetMirror(g)
+	if err := s.assignConsumers(ev, g); err != nil {
+		return nil, err
+	}
 	before, owned := m.assigned, ownedPartitions(req.Topics)
-	if !client.Held && !foundMirror {
-		if err := s.assignConsumers(ev, g); err != nil {
-			return nil, err
-		}
-		if err := s.reconcile(ev, g, m, owned, resubscribed); err != nil {
-			return nil, err
-		}
+	if err := s.reconcile(ev, g, m, owned, resubscribed, client.Held || foundMirror); err != nil {
+		return nil, err
 	}
 
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
@@ -252,16 +250,24 @@ func (g *consumerGroup) assignable(topics Topics) *assign.Group {
 	return spec
 }
 
-// reconcile moves m one step toward its target assignment and persists the result.
-func (s *shard) reconcile(ev *coordinator.Event, g *consumerGroup, m *consumerMember, owned *assign.Partitions, resubscribed bool) error {
+// reconcile moves m one step toward its target assignment and persists the result. If it is held, it gets no partition of a
+// mirror that the group does not read yet.
+func (s *shard) reconcile(
+	ev *coordinator.Event, g *consumerGroup, m *consumerMember, owned *assign.Partitions, resubscribed, held bool,
+) error {
 	if !resubscribed && m.state == memberStable && m.epoch == g.assignmentEpoch {
 		return nil
 	}
 	names := m.subscription.topicNames(g.patterns)
-	subscribed := make(map[assign.TopicID]bool, len(names))
+	subscribed, withheld := make(map[assign.TopicID]bool, len(names)), map[assign.TopicID]bool{}
 	for _, name := range names {
-		if t, ok := s.cfg.Topics.TopicByName(name); ok {
-			subscribed[t.ID] = true
+		t, ok := s.cfg.Topics.TopicByName(name)
+		if !ok {
+			continue
+		}
+		subscribed[t.ID] = true
+		if held && s.isUnreadMirror(g, name) {
+			withheld[t.ID] = true
 		}
 	}
 	now := currentAssignment{m.progress, m.assigned, m.revoking}
@@ -270,7 +276,7 @@ func (s *shard) reconcile(ev *coordinator.Event, g *consumerGroup, m *consumerMe
 		partitions: slices.DeleteFunc(slices.Clone(m.target), func(p assign.Partition) bool { return !subscribed[p.Topic] }),
 		free: func(p assign.Partition) bool {
 			owner := g.owners[p]
-			return owner == nil || owner == m || planted.Is(planted.GivenTwice)
+			return !withheld[p.Topic] && (owner == nil || owner == m || planted.Is(planted.GivenTwice))
 		},
 		resubscribed: resubscribed,
 	})

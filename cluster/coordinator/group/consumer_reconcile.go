@@ -17,7 +17,7 @@ type consumerTarget struct {
 	epoch int32 // of the target assignment
 	// partitions is the target assignment, limited to the topics that the member currently subscribes to.
 	partitions assign.Partitions
-	// free reports whether no other member owns the partition.
+	// free reports whether the member may take the partition: no other member owns it, and no cluster link withholds it.
 	free func(assign.Partition) bool
 	// resubscribed is set if the member's subscription has changed. The member must then revoke the
 	// partitions of unsubscribed topics at once, even if its epoch does not change.

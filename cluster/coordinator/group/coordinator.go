@@ -17,7 +17,7 @@ type Client struct {
 	// MaySee and MayCreate check the client's ACLs for a topic; nil allows every topic. They may be
 	// called from any goroutine.
 	MaySee, MayCreate func(topic string) bool
-	// Held means that a member of a consumer group waits for a cluster link. It keeps its session and its partitions, and gets no others.
+	// Held means that a member of a consumer group waits for a cluster link. Its heartbeat is served, but gives it no new mirror.
 	Held bool
 }
 

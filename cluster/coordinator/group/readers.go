@@ -41,11 +41,13 @@ func (c *Coordinator) MayGetMirror(id string, done func(bool)) {
 	}, func(protocol.ErrorCode) { done(true) })
 }
 
+func (s *shard) isUnreadMirror(g group, name string) bool {
+	topic, _ := s.cfg.Topics.TopicByName(name)
+	return s.cfg.Mirroring(name).UntilMs == math.MaxInt64 && !s.reads(g, topic)
+}
+
 func (s *shard) mayGetMirror(g group) bool {
-	unread := func(name string) bool {
-		topic, _ := s.cfg.Topics.TopicByName(name)
-		return s.cfg.Mirroring(name).UntilMs == math.MaxInt64 && !s.reads(g, topic)
-	}
+	unread := func(name string) bool { return s.isUnreadMirror(g, name) }
 	switch g := g.(type) {
 	case *consumerGroup:
 		for _, sub := range g.subscriptions { // the order has no effect

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -212,6 +213,8 @@ func (s *script) configure(a args) {
 	if v := a.int("metadata", -1); v >= 0 {
 		s.cfg.OffsetMetadataMaxBytes = int(v)
 	}
+	mirrors := map[string]group.Mirroring{a.str("mirror", ""): {UntilMs: math.MaxInt64}}
+	s.cfg.Mirroring = func(topic string) group.Mirroring { return mirrors[topic] }
 	s.start()
 }
 
