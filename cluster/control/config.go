@@ -92,6 +92,7 @@ func (c *Config) controllerConfig() controller.Config {
 		ClusterID: c.newClusterID, InitialUsers: c.InitialUsers, MaxPending: c.MaxPending, FirstLeaderEpoch: c.FirstLeaderEpoch,
 		InitialMetadataVersion: metadata.ReleaseLevel(b.InitialRelease),
 		Settings:               settingRules{c.Live}, Unclean: topicSettings{b}.uncleanElection, MinISR: topicSettings{b}.minISR,
+		Cached:   settingRules{c.Live}.mayBeCached,
 		Balancer: func() configs.Balancer { return c.Live.Current().Balancer }, Planner: c.Executor(),
 		Clock: c.Clock, Executor: c.Executor(), Random: c.Random, Logger: c.Logger, Probation: 3 * b.Storage.StallTimeout,
 	}

@@ -179,6 +179,10 @@ func declaredSettings(b *configs.Broker, sealingKey *[32]byte) []metadata.Featur
 	declared := slices.Concat(declaredReplication(b), metadata.DeclareCapabilities(),
 		metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
 	declared = append(declared, metadata.DeclareForwarding())
+	defaults, _ := configs.ResolveStored(b, "", nil)
+	if defaults.Log.FlushMessages > 1 {
+		declared = append(declared, metadata.DeclareCachesByDefault())
+	}
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
 		if b.Remote.AllTopics {
@@ -187,7 +191,7 @@ func declaredSettings(b *configs.Broker, sealingKey *[32]byte) []metadata.Featur
 		if b.Remote.DefaultBackup {
 			declared = append(declared, metadata.DeclareDefaultBackup())
 		}
-		if t, _ := configs.ResolveStored(b, "", nil); t.Log.Compact {
+		if defaults.Log.Compact {
 			declared = append(declared, metadata.DeclareCompactsByDefault())
 		}
 	}

@@ -2,6 +2,7 @@ package control
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -105,6 +106,12 @@ func (r settingRules) validateTopic(before, after map[string]string) error {
 
 func (r settingRules) validateNewTopic(overrides map[string]string) error {
 	return r.validateTopic(nil, overrides)
+}
+
+// mayBeCached reports whether a broker may acknowledge records of a topic before it has synced them.
+func (r settingRules) mayBeCached(image *metadata.MetadataImage, t *metadata.Topic) bool {
+	resolved, _ := configs.ResolveStored(r.live.Current(), t.Name, t.Configs) // the brokers log what they ignore
+	return resolved.Log.FlushMessages > 1 || slices.ContainsFunc(image.Brokers(), (*metadata.Broker).CachesByDefault)
 }
 
 // withoutLegacySettings returns a topic's new settings, except the unchanged ones that have an unknown key or an

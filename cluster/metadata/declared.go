@@ -28,6 +28,8 @@ const (
 	backsUpKey = "backs.up"
 	// compactsKey is declared as 1 by a broker that has an object store, and compact in its log.cleanup.policy.
 	compactsKey = "log.compacts"
+	// cachesKey is declared as 1 by a broker whose file lets it acknowledge records before they are synced.
+	cachesKey = "log.caches"
 	// registryKey is declared as 1 by a broker that serves the schema registry.
 	registryKey = "schema.registry"
 	// inDoubtKey is declared as 1 by the controller, for a broker that has no proof of a clean shutdown.
@@ -122,6 +124,15 @@ func DeclareCompactsByDefault() FeatureRange { return Declare(compactsKey, 1) }
 // CompactsByDefault reports whether the broker has declared that.
 func (b *Broker) CompactsByDefault() bool {
 	_, ok := b.Declared(compactsKey)
+	return ok
+}
+
+// DeclareCachesByDefault returns the feature range that declares cachesKey.
+func DeclareCachesByDefault() FeatureRange { return Declare(cachesKey, 1) }
+
+// CachesByDefault reports whether the broker has declared that.
+func (b *Broker) CachesByDefault() bool {
+	_, ok := b.Declared(cachesKey)
 	return ok
 }
 

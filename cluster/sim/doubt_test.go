@@ -74,26 +74,29 @@ func TestSoleLeaderReturnsFromCrashes(t *testing.T) {
 	}
 }
 
-// The first broker to return leaves an ISR that could commit without it, so it is no candidate.
-func TestUnusedPartitionReturnsInTurn(t *testing.T) {
+// The first broker to return leaves an ISR that could commit without it, so it is no candidate. With write caching, empty logs
+// prove nothing.
+func TestEmptyPartitionReturnsInTurn(t *testing.T) {
 	t.Parallel()
-	runOutage(t, layout(1, 0, 3), 3, 2, false, func(w *world, a, b *machine) {
-		w.createTopic(newTopic("unused", 1, 3))
-		w.run(100*time.Millisecond, nil)
-		controller, brokers := w.controller(), []*machine{a, b, w.thirdBroker(a, b)}
-		for _, m := range append(brokers, controller) {
-			m.die(true)
-		}
-		controller.start()
-		w.startInTurn(brokers...)
-		w.expectWrites()
-		if p := w.checks.logNamed(partition{"unused", 0}).state; p.Leader == metadata.NoLeader {
-			w.failf("the partition has no leader: %+v", p)
-		}
-		if n := w.controller().Requests().Controller.Metrics().UncleanElections.Load(); n > 0 {
-			w.failf("%d elections count as unclean", n)
-		}
-	})
+	for cachedBy, settings := range map[string][]string{"nobody": nil, "the topic": {"write.caching", "true"}, "the brokers": nil} {
+		runOutage(t, layout(1, 0, 3), 3, 2, cachedBy == "the brokers", func(w *world, a, b *machine) {
+			w.createTopic(newTopic("empty", 1, 3, settings...))
+			w.run(100*time.Millisecond, nil)
+			controller, brokers := w.controller(), []*machine{a, b, w.thirdBroker(a, b)}
+			for _, m := range append(brokers, controller) {
+				m.die(true)
+			}
+			controller.start()
+			w.startInTurn(brokers...)
+			w.run(2*metadata.KafkaSession, nil)
+			if p := w.checks.logNamed(partition{"empty", 0}).state; p.Leader == metadata.NoLeader {
+				w.failf("the partition has no leader: %+v", p)
+			}
+			if n := w.controller().Requests().Controller.Metrics().UncleanElections.Load(); (n == 0) != (cachedBy == "nobody") {
+				w.failf("cached by %s: %d elections count as unclean", cachedBy, n)
+			}
+		})
+	}
 }
 
 func TestRecordsWithAcksOneOutliveACrashOfTheSoleLeader(t *testing.T) {

@@ -81,6 +81,8 @@ type Config struct {
 	// Unclean reports whether a topic allows unclean leader elections
 	// (unclean.leader.election.enable). If nil, no topic does.
 	Unclean func(image *metadata.MetadataImage, t *metadata.Topic) bool
+	// Cached reports whether a topic may acknowledge records before they are synced. If nil, no topic does.
+	Cached func(image *metadata.MetadataImage, t *metadata.Topic) bool
 	// MinISR is as in elect.Settings. If nil, min.insync.replicas is 1.
 	MinISR func(image *metadata.MetadataImage, t *metadata.Topic) int
 	// SessionTimeout is how long a broker may send no heartbeat before it is fenced
@@ -164,6 +166,9 @@ func (c *Config) EnsureDefaults() {
 	}
 	if c.Unclean == nil {
 		c.Unclean = func(*metadata.MetadataImage, *metadata.Topic) bool { return false }
+	}
+	if c.Cached == nil {
+		c.Cached = func(*metadata.MetadataImage, *metadata.Topic) bool { return false }
 	}
 	if c.MinISR == nil {
 		c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 1 }

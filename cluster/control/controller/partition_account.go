@@ -17,7 +17,7 @@ type account struct {
 }
 
 // accountFor examines the partition changes among the records of a plan.
-func accountFor(plan *elect.Plan, records []metadata.Record) (a account) {
+func (c *Controller) accountFor(plan *elect.Plan, records []metadata.Record) (a account) {
 	for _, r := range records {
 		change, ok := r.(*metadata.PartitionChangeRecord)
 		if !ok || change.ISR == nil {
@@ -31,7 +31,8 @@ func accountFor(plan *elect.Plan, records []metadata.Record) (a account) {
 		if plan.IsUnclean(t, change) {
 			fields := []any{"topic", t.Name, "partition", id.Index, "leader", *change.Leader, "isr", p.ISR, "elr", p.ELR}
 			// A new log becomes durable with its first record or checkpoint, so a power failure takes all replicas of an unused partition.
-			if !plan.Unused[id] {
+			// It may also take all records of a cached one.
+			if !plan.Unused[id] || c.cfg.Cached(plan.Image, t) {
 				a.unclean = append(a.unclean, fields)
 			}
 			if plan.Image.HasOwnFeatures() {

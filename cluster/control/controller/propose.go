@@ -78,7 +78,7 @@ func (c *Controller) askBrokers(plan *elect.Plan) {
 // accept proposes the records of a plan, and then the elections that follow from them. The draft and the evidence
 // change only after the records have passed every check.
 func (c *Controller) accept(op *operation, plan *elect.Plan, records []metadata.Record) {
-	account := accountFor(plan, records)
+	account := c.accountFor(plan, records)
 	if records = append(records, account.notes...); tooLarge(records, op.atomic) {
 		op.done(errTooLarge)
 		return
