@@ -251,7 +251,7 @@ func (b *Broker) listenerSecurity() (_ map[string]Security, invalid []error) {
 		}
 		b.markStandIns(name, next.Certificates)
 		if err != nil && len(withGroups(b.own, []string{settings.prefixes[0] + "ssl.truststore.location"})) > 0 {
-			next.Certificates.Trust.StandIn = true
+			next.Certificates.Trust.Lost = err.Error()
 		}
 		s.TLS = next
 		security[name] = s

@@ -103,7 +103,9 @@ func (b *Broker) markStandIns(listener string, cfg *certificates.Config) {
 	location, moved := b.suspended[prefix+"ssl.truststore.location"]
 	sameFile := cfg.Trust.Location != "" && (!moved || location == cfg.Trust.Location)
 	cfg.Keys.StandIn = suspended("ssl.keystore.location")
-	cfg.Trust.StandIn = suspended("ssl.truststore.location") && !sameFile
+	if suspended("ssl.truststore.location") && !sameFile {
+		cfg.Trust.Lost = "a secret of its trust store is lost"
+	}
 }
 
 func (l *Live) open(text string) (value []byte, ok bool) {

@@ -15,7 +15,7 @@ import (
 var ErrLapsed = errors.New("the certificate has expired, or its CA is not trusted any more")
 
 // refusesClients describes a listener with trustLost.
-const refusesClients = "refuses all client certificates, because it cannot apply its dynamic trust store"
+const refusesClients = "refuses all client certificates, because it cannot apply its dynamic settings"
 
 // CheckRevoked returns an error that wraps ErrRevoked or ErrLapsed if the client of an open connection would be refused now.
 // s and state may be nil.

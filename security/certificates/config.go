@@ -41,9 +41,9 @@ type Trust struct {
 	Location     string // ssl.truststore.location
 	Password     string // ssl.truststore.password
 	Certificates string // ssl.truststore.certificates
-	// StandIn means that the intended trust store is lost. This one may have a removed CA, so it verifies no clients. It still
-	// verifies servers, or the node could not fetch the settings that repair it.
-	StandIn bool
+	// Lost says why this is not the intended trust store, or is empty. This one may then have a removed CA, so it verifies no
+	// clients. It still verifies servers, or the node could not fetch the settings that repair it.
+	Lost string
 }
 
 // Given reports whether there is a private key.

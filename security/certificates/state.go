@@ -41,10 +41,16 @@ func (s *Store) updateState() {
 	c, lists := s.current.Load(), *s.revoked.Load()
 	state := &State{Expiries: append(c.expiries(s.options.Uses, s.options.Clock.Now()), lists.expiries(c.all())...)}
 	s.judgeExpiries(state)
-	if s.trustLost.Load() && c.cfg.ClientAuth != "none" {
-		state.Invalid = append(state.Invalid, s.options.Name+" "+refusesClients)
-	}
 	warn := func(text string) { state.Warnings = append(state.Warnings, s.options.Name+" "+text) }
+	unapplied := c.cfg.Trust.Lost
+	if s.wanted != nil {
+		unapplied = s.wantedErr.Error()
+	}
+	if s.trustLost.Load() && c.cfg.ClientAuth != "none" {
+		state.Invalid = append(state.Invalid, s.options.Name+" "+refusesClients+": "+unapplied)
+	} else if unapplied != "" {
+		warn("cannot apply its dynamic settings: " + unapplied)
+	}
 	if s.refused != nil {
 		warn("keeps its previous files, and a restart may fail: " + s.refused.Error())
 	}

@@ -48,11 +48,13 @@ type Store struct {
 	trustLost atomic.Bool
 
 	mu      sync.Mutex
-	files   []file  // state at the last load attempt, successful or not
-	refused error   // why the last load attempt failed, or nil
-	wanted  *Config // settings that Configure could not apply, or nil
+	files   []file // state at the last load attempt, successful or not
+	refused error  // why the last load attempt failed, or nil
 	warned  map[string]bool
 	stop    func() // cancels the next poll
+	// wanted has the settings that Configure could not apply, and wantedErr the reason. Otherwise both are nil.
+	wanted    *Config
+	wantedErr error
 	// revokedFile and revokedErr are like files and refused, for the revocation lists.
 	revokedFile []file
 	revokedErr  error
@@ -116,8 +118,13 @@ func (s *Store) read(cfg *Config) (*contents, error) {
 			return nil, settingErrorf(setting, "cannot be used: %v", err)
 		}
 	}
-	if setting := cfg.Trust.setting(); setting != "" {
-		if c.trusted, c.skipped, err = cfg.Trust.read(); err != nil {
+	return s.readTrust(c)
+}
+
+// readTrust completes contents that have only their settings and their keys.
+func (s *Store) readTrust(c *contents) (_ *contents, err error) {
+	if setting := c.cfg.Trust.setting(); setting != "" {
+		if c.trusted, c.skipped, err = c.cfg.Trust.read(); err != nil {
 			return nil, settingErrorf(setting, "cannot be used: %v", err)
 		}
 		c.roots = x509.NewCertPool()
@@ -262,11 +269,36 @@ func (s *Store) reload() {
 	}
 	s.files = files
 	next, err := s.nextStep(cfg)
-	if s.refused = err; err == nil {
+	if err == nil {
 		s.replace(next)
 	} else if changed {
 		s.options.Logger.Warn("cannot reload certificates: keeping the previous ones", "for", s.options.Name, "err", err)
+		s.reloadTrust()
 	}
+	s.refused = err
+}
+
+// reloadTrust takes a changed trust store although the key store is refused, so that a removed CA does not stay.
+func (s *Store) reloadTrust() {
+	c := s.current.Load()
+	next, err := s.withTrust(c.cfg.Trust)
+	if err != nil || slices.EqualFunc(c.trusted, next.trusted, (*x509.Certificate).Equal) {
+		return
+	}
+	if c.checkPeers(next, s.options.Uses, s.options.Clock.Now()) == nil {
+		s.replace(next)
+	}
+}
+
+// withTrust returns the keys in use together with a trust store that it reads now.
+func (s *Store) withTrust(trust Trust) (*contents, error) {
+	c := s.current.Load()
+	cfg := *c.cfg
+	cfg.Trust = trust
+	if err := (&Config{Trust: trust}).checkRegular(); err != nil {
+		return nil, err
+	}
+	return s.readTrust(&contents{cfg: &cfg, own: c.own, issuers: c.issuers})
 }
 
 // Configure applies new settings to future connections. On error, the previous settings remain until
@@ -277,7 +309,7 @@ func (s *Store) Configure(cfg *Config) error {
 	defer s.mu.Unlock()
 	defer s.updateState()
 	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
-		s.wanted = nil
+		s.wanted, s.wantedErr = nil, nil
 		s.noteTrust(cfg)
 		s.reload()
 		return nil
@@ -291,32 +323,28 @@ func (s *Store) configure(cfg *Config) error {
 	files := cfg.statFiles()
 	next, err := s.next(cfg)
 	if err != nil {
-		s.wanted = cfg
+		s.wanted, s.wantedErr = cfg, err
 		s.configureTrust(cfg.Trust)
 		return err
 	}
 	s.replace(next)
-	s.files, s.wanted = files, nil
+	s.files, s.wanted, s.wantedErr = files, nil, nil
 	return nil
 }
 
 // configureTrust applies only a trust store, if it can, so that a fault of the key store locks no client out.
 func (s *Store) configureTrust(trust Trust) {
-	cfg := *s.current.Load().cfg
-	if cfg.Trust == trust {
+	if s.current.Load().cfg.Trust == trust {
 		return
 	}
-	cfg.Trust, cfg.Keys.StandIn = trust, true
-	files := cfg.statFiles()
-	if next, err := s.next(&cfg); err == nil {
+	if next, err := s.withTrust(trust); err == nil {
 		s.replace(next)
-		s.files = files
 	}
 }
 
 // noteTrust refuses clients unless the trust store in use is the intended one. Another may have a CA that has been removed.
 func (s *Store) noteTrust(wanted *Config) {
-	lost := wanted.Trust.StandIn || wanted.Trust != s.current.Load().cfg.Trust
+	lost := wanted.Trust.Lost != "" || wanted.Trust != s.current.Load().cfg.Trust
 	s.trustLost.Store(lost)
 	if lost {
 		s.recheckAfter(0)

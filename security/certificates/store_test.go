@@ -369,3 +369,47 @@ func TestClientsAreRefusedUntilTheNewTrustStoreLoads(t *testing.T) {
 	server.Refresh()
 	connect(t, server.Server(), client.Client("broker"))
 }
+
+func TestBadKeyStoreKeepsNoRemovedCA(t *testing.T) {
+	kept, removed, dir := certificatestest.New(t, "Kept"), certificatestest.New(t, "Removed"), t.TempDir()
+	pair := kept.Issue(t, "broker", nil, "broker")
+	keys := certificatestest.File(t, dir, "keys.pem", pair.Key, pair.Certificate)
+	trust := certificatestest.File(t, dir, "ca.pem", kept.Certificate, removed.Certificate)
+	store := open(t, Options{},
+		settings{"keystore.type", "PEM", "keystore.location", keys, "truststore.type", "PEM", "truststore.location", trust})
+	if err := os.Remove(keys); err != nil {
+		t.Fatal(err)
+	}
+	certificatestest.File(t, dir, "ca.pem", kept.Certificate)
+	store.Refresh()
+	for authority, want := range map[*certificatestest.Authority]bool{kept: true, removed: false} {
+		if err := store.VerifyClient([]*x509.Certificate{authority.Issue(t, "client", nil).Parse(t)}); (err == nil) != want {
+			t.Errorf("%v, want accepted: %t", err, want)
+		}
+	}
+	if warnings := store.State().Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "keys.pem") {
+		t.Errorf("warnings: %q", warnings)
+	}
+}
+
+func TestFallbackKeyStoreIsReportedAndChecked(t *testing.T) {
+	ours, dir := certificatestest.New(t, "Ours"), t.TempDir()
+	write := func(name string) string {
+		pair := ours.Issue(t, name, nil, "broker")
+		return certificatestest.File(t, dir, "keys.pem", pair.Key, pair.Certificate)
+	}
+	store := open(t, Options{}, settings{"keystore.type", "PEM", "keystore.location", write("broker")})
+	want, err := read(t, settings{"keystore.type", "PEM", "keystore.location", filepath.Join(dir, "missing.pem"),
+		"truststore.type", "PEM", "truststore.certificates", ours.Certificate})
+	if err != nil || store.Configure(want) == nil {
+		t.Fatal("a missing file is accepted, or ", err)
+	}
+	if warnings := store.State().Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "missing.pem") {
+		t.Errorf("warnings: %q", warnings)
+	}
+	write("another name")
+	store.Refresh()
+	if name := store.current.Load().own.Leaf.Subject.CommonName; name != "broker" {
+		t.Errorf("the certificate is that of %s", name)
+	}
+}
