@@ -139,6 +139,10 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 	next := newClassicGroup(g.id, ev.NowMs())
 	next.state, next.generation = stateStable, g.epoch
 	assigned, epochs := make(map[string][]byte), make(map[string]int32)
+	withheld := func(p assign.Partition) bool { // a link would take the group for one that has moved
+		t, _ := s.cfg.Topics.TopicByID(p.Topic)
+		return s.isUnreadMirror(g, t.Name)
+	}
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
 		if m == without {
@@ -149,7 +153,7 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 		if sub, err := readEmbedded(s.cfg.Topics, m.classic.protocols[0].metadata); err == nil {
 			version = sub.version
 		}
-		assigned[id] = embeddedAssignmentOf(s.cfg.Topics, version, m.target)
+		assigned[id] = embeddedAssignmentOf(s.cfg.Topics, version, slices.DeleteFunc(slices.Clone(m.target), withheld))
 		next.add(&member{
 			id: id, instanceID: m.instanceID, clientID: m.clientID, clientHost: m.clientHost, protocolType: consumerProtocol,
 			rebalanceTimeoutMs: m.rebalanceTimeoutMs, sessionTimeoutMs: m.classic.sessionTimeoutMs, protocols: m.classic.protocols,

@@ -181,3 +181,16 @@ func TestAbsenceExpiresNothingInUseHere(t *testing.T) {
 		})
 	}
 }
+
+func TestDowngradeAssignsNoWithheldMirror(t *testing.T) {
+	withCopier(t, func(c *copier) {
+		c.do("config delay=0 mirror=t")
+		c.copy(5, 0)
+		c.do("join a client=a proto=(range:sub+t+u) v=3")
+		c.do("sync a member=a-1 gen=1 assign=(a-1:has+u-0+u-1)")
+		c.do("consume n topics=(u)")
+		c.do("consume n epoch=-1")
+		c.copy(6, 0)
+		c.expect(6)
+	})
+}
