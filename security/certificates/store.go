@@ -285,7 +285,7 @@ func (s *Store) reloadTrust() {
 	if err != nil || slices.EqualFunc(c.trusted, next.trusted, (*x509.Certificate).Equal) {
 		return
 	}
-	if c.checkPeers(next, s.options.Uses, s.options.Clock.Now()) == nil {
+	if c.checkReplacement(next, s.options.Uses, s.options.Clock.Now()) == nil {
 		s.replace(next)
 	}
 }

@@ -413,3 +413,18 @@ func TestFallbackKeyStoreIsReportedAndChecked(t *testing.T) {
 		t.Errorf("the certificate is that of %s", name)
 	}
 }
+
+// A sole controller has no peers, but its brokers have certificates from the same CA.
+func TestRefusedTrustStoreIsNotTakenAlone(t *testing.T) {
+	old, next, dir := certificatestest.New(t, "Old"), certificatestest.New(t, "Next"), t.TempDir()
+	pair := old.Issue(t, "node", nil, "node")
+	store := open(t, Options{Uses: Uses{Server: true, BetweenNodes: true}}, settings{
+		"keystore.type", "PEM", "keystore.key", pair.Key, "keystore.certificate.chain", pair.Certificate, "client.auth", "required",
+		"truststore.type", "PEM", "truststore.location", certificatestest.File(t, dir, "ca.pem", old.Certificate),
+	})
+	certificatestest.File(t, dir, "ca.pem", "\n"+next.Certificate)
+	store.Refresh()
+	if err := store.VerifyClient([]*x509.Certificate{pair.Parse(t)}); err != nil || len(store.State().Warnings) != 1 {
+		t.Errorf("a node gets %v, and health %q", err, store.State().Warnings)
+	}
+}
