@@ -53,6 +53,8 @@ var Settings = map[string]string{
 	"group.streams.initial.rebalance.delay.ms": "0",
 	"group.streams.assignment.interval.ms":     "0",
 	"group.share.assignment.interval.ms":       "0",
+	// Retention never runs: it would delete the records of whichever script is running, because batchTime is years ago.
+	"log.initial.task.delay.ms": "86400000",
 }
 
 // Transcript holds a broker's responses for one case: one per step, by version.
