@@ -114,7 +114,8 @@ func (s *Store) read(cfg *Config) (*contents, error) {
 	c := &contents{cfg: cfg}
 	var err error
 	if setting := cfg.Keys.setting(); setting != "" {
-		if c.own, c.issuers, err = cfg.Keys.read(); err != nil {
+		c.own, c.issuers, err = cfg.Keys.read()
+		if err != nil {
 			return nil, settingErrorf(setting, "cannot be used: %v", err)
 		}
 	}
@@ -124,7 +125,8 @@ func (s *Store) read(cfg *Config) (*contents, error) {
 // readTrust completes contents that have only their settings and their keys.
 func (s *Store) readTrust(c *contents) (_ *contents, err error) {
 	if setting := c.cfg.Trust.setting(); setting != "" {
-		if c.trusted, c.skipped, err = c.cfg.Trust.read(); err != nil {
+		c.trusted, c.skipped, err = c.cfg.Trust.read()
+		if err != nil {
 			return nil, settingErrorf(setting, "cannot be used: %v", err)
 		}
 		c.roots = x509.NewCertPool()
