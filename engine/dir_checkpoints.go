@@ -25,7 +25,7 @@ func (d *logDir) readCheckpoints() (failure error) {
 			return err
 		}
 	}
-	d.Checkpoints.Read(func(file string, err error) {
+	byKafka := d.Checkpoints.Read(func(file string, err error) {
 		if disk.IsFailure(err) {
 			failure = err
 			return
@@ -35,7 +35,28 @@ func (d *logDir) readCheckpoints() (failure error) {
 			d.unclean, d.damagedCheckpoint = true, true
 		}
 	})
+	if byKafka && failure == nil {
+		return d.forgetNoGaps()
+	}
 	return failure
+}
+
+// forgetNoGaps durably removes the marks that say that compacted logs have no gaps between their segments. Kafka may have left some.
+func (d *logDir) forgetNoGaps() error {
+	entries, err := d.FS.List(d.Path)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		dir := filepath.Join(d.Path, e.Name)
+		files, _ := ondisk.ListLogFiles(d.FS, dir) // what cannot be listed is no log, or one that cannot be opened
+		for _, base := range files.NoGaps {
+			if err := errors.Join(d.FS.Remove(filepath.Join(dir, ondisk.NoGapsName(base))), d.FS.SyncDir(dir)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // present returns the names whose entries describe a log that is in this directory, or is about to come into it.

@@ -47,37 +47,43 @@ func ChecksumOf(lines []string) int64 {
 
 // ReadOffsetCheckpoint reads a file of "topic partition offset" lines. A missing file counts as empty.
 func ReadOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, error) {
+	offsets, _, err := readOffsetCheckpoint(fsys, path)
+	return offsets, err
+}
+
+// readOffsetCheckpoint also reports whether Kafka has written the file: it then has no checksum.
+func readOffsetCheckpoint(fsys vfs.FS, path string) (_ map[TopicPartition]int64, byKafka bool, _ error) {
 	b, err := vfs.ReadFile(fsys, path, MaxCheckpointBytes)
 	if vfs.IsNotExist(err) {
-		return map[TopicPartition]int64{}, nil
+		return map[TopicPartition]int64{}, false, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	lines, err := CheckpointLines(b)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, false, fmt.Errorf("%s: %w", path, err)
 	}
 	offsets := make(map[TopicPartition]int64, len(lines))
 	for i, line := range lines {
 		f := strings.Split(line, " ")
 		if len(f) != 3 {
-			return nil, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, path, line)
+			return nil, false, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, path, line)
 		}
 		partition, err1 := strconv.ParseInt(f[1], 10, 32)
 		offset, err2 := strconv.ParseInt(f[2], 10, 64)
 		if err := errors.Join(err1, err2); err != nil || offset < 0 {
-			return nil, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, path, line)
+			return nil, false, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, path, line)
 		}
 		if partition < 0 {
 			if f[0] != checksumLine || i != len(lines)-1 || offset != ChecksumOf(lines[:i]) && !planted.Is(planted.ChecksumIgnored) {
-				return nil, fmt.Errorf("%w: %s: the checksum does not match", ErrCorrupt, path)
+				return nil, false, fmt.Errorf("%w: %s: the checksum does not match", ErrCorrupt, path)
 			}
-			break
+			return offsets, false, nil
 		}
 		offsets[TopicPartition{f[0], int32(partition)}] = offset
 	}
-	return offsets, nil
+	return offsets, true, nil
 }
 
 // WriteOffsetCheckpoint replaces the file durably; entries are sorted, so that the same offsets always

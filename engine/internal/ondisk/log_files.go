@@ -15,6 +15,7 @@ type LogFiles struct {
 	Snapshots    []int64 // sorted
 	TxnBases     []int64 // base offsets of the segments with a transaction index
 	Contiguous   []int64 // the offsets of the files with ContiguousSuffix, sorted
+	NoGaps       []int64 // the offsets of the files that NoGapsName names
 	TxnChecksums bool    // TxnChecksumsFile exists
 	FirstCopy    bool    // FirstCopyFile exists
 	RemotePart   bool    // RemotePartFile exists
@@ -38,6 +39,10 @@ func ListLogFiles(fsys vfs.FS, dir string) (files LogFiles, err error) {
 			files.TxnBases = append(files.TxnBases, base)
 		} else if base, ok := ParseOffsetFileName(e.Name, ContiguousSuffix); ok {
 			files.Contiguous = append(files.Contiguous, base)
+		} else if digits, ok := strings.CutPrefix(e.Name, noGapsPrefix); ok {
+			if base, ok := ParseOffsetFileName(digits, ""); ok {
+				files.NoGaps = append(files.NoGaps, base)
+			}
 		} else if e.Name == TxnChecksumsFile {
 			files.TxnChecksums = true
 		} else if e.Name == FirstCopyFile {

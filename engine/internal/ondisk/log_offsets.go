@@ -73,14 +73,17 @@ func NewCheckpoints(fsys vfs.FS, dir string) *Checkpoints {
 }
 
 // Read reads the files. A missing file counts as empty. So does an unusable one, which is passed to report.
-func (c *Checkpoints) Read(report func(file string, err error)) {
+// byKafka means that Kafka has written one of them. The next write replaces that file.
+func (c *Checkpoints) Read(report func(file string, err error)) (byKafka bool) {
 	for i, file := range checkpointFiles {
 		path := filepath.Join(c.dir, file.name)
 		if info, err := c.fs.Stat(path); err == nil && info.Size == 0 && file.name == CleanerCheckpointFile {
 			continue // Kafka leaves it empty until its first cleaning
 		}
-		found, err := ReadOffsetCheckpoint(c.fs, path)
-		if c.stale[i] = errors.Is(err, ErrCorrupt); err != nil { // an unreadable file may become readable again
+		found, foreign, err := readOffsetCheckpoint(c.fs, path)
+		byKafka = byKafka || foreign
+		c.stale[i] = foreign || errors.Is(err, ErrCorrupt) // an unreadable file may become readable again
+		if err != nil {
 			report(file.name, err)
 		}
 		for tp, offset := range found {
@@ -92,7 +95,7 @@ func (c *Checkpoints) Read(report func(file string, err error)) {
 	}
 	b, err := vfs.ReadFile(c.fs, filepath.Join(c.dir, CheckpointChangesFile), MaxCheckpointBytes)
 	if vfs.IsNotExist(err) {
-		return
+		return byKafka
 	}
 	if err != nil {
 		report(CheckpointChangesFile, err)
@@ -105,6 +108,7 @@ func (c *Checkpoints) Read(report func(file string, err error)) {
 			c.set(tp, o, o != LogOffsets{})
 		}
 	}
+	return byKafka
 }
 
 // fingerprint identifies the entries of a checkpoint file. It is 0 if there are none.

@@ -81,6 +81,7 @@ func (l *Log) load() error {
 	}
 	l.setLoadState(loaded)
 	l.checkTiered()
+	l.checkGapsSoon()
 	return nil
 }
 
@@ -114,14 +115,20 @@ func (l loader) readFiles() error {
 	case disk.IsFailure(err):
 		err = l.dir().Fail(fmt.Errorf("load of %s: %w", l.tp, err))
 	case err != nil:
-		err = fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, err)
-		l.env.Logger.Error("log cannot be opened", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
-		if errors.Is(err, ErrCorrupt) {
-			l.env.Damage.Unusable(l.Log, err)
-		}
+		err = l.cannotOpen(err)
 	}
 	if err != nil {
 		l.fail(err)
+	}
+	return err
+}
+
+// cannotOpen reports why the log's files are unusable, and returns the error with which the log fails.
+func (l *Log) cannotOpen(cause error) error {
+	err := fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, cause)
+	l.env.Logger.Error("log cannot be opened", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
+	if errors.Is(err, ErrCorrupt) {
+		l.env.Damage.Unusable(l, err)
 	}
 	return err
 }
@@ -194,6 +201,10 @@ func (l loader) run(unclean bool) error {
 	}
 	epochsKnown := l.loadEpochs()
 	l.loadContiguous(files.Contiguous, checkpointed.RecoveryPoint)
+	l.noGapsFrom.Store(NoOffset)
+	if len(files.NoGaps) > 0 {
+		l.noGapsFrom.Store(slices.Max(files.NoGaps))
+	}
 
 	end, err := l.loadActive(len(files.Bases) > 0, unclean, checkpointed.RecoveryPoint, func() error {
 		if synced {
@@ -255,7 +266,7 @@ func (l loader) run(unclean bool) error {
 	l.staleWatermark = l.highWatermark.Load() < end
 	if missing != nil {
 		l.tier.ensure().missing.Store(missing)
-		l.presumeRemote()
+		return l.presumeRemote()
 	}
 	return nil
 }

@@ -62,6 +62,12 @@ type Log struct {
 	flushScheduled atomic.Bool // a relaxed log has a flush.ms timer running
 	tailCut        atomic.Bool // recovery has truncated what looked like a torn write
 
+	// noGapsFrom is the mark of gaps.go, or NoOffset, once loaded. Changed under appendMu.
+	noGapsFrom atomic.Int64
+	// cleanAborts counts the events that invalidate a running compaction: truncation, deletion, and
+	// removing compact from cleanup.policy. Changed under appendMu, or by SetConfig.
+	cleanAborts atomic.Int32
+
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
 	appendMu          appendLock
 	path              string // guarded by appendMu after the log was published; changes when it moves or is deleted
@@ -89,10 +95,6 @@ type Log struct {
 
 	stays   atomic.Int32 // the callers of stay, or -1 during WhileAlone
 	commits commit.State
-
-	// cleanAborts counts the events that invalidate a running compaction: truncation, deletion, and
-	// removing compact from cleanup.policy. Changed under appendMu, or by SetConfig.
-	cleanAborts atomic.Int64
 }
 
 // TopicPartition names the log.
@@ -180,8 +182,11 @@ func (l *Log) swapConfig(cfg *LogConfig) {
 	}
 	if old.provisional {
 		l.viewMu.Lock()
-		l.presumeRemote()
+		err := l.presumeRemote()
 		l.viewMu.Unlock()
+		if err != nil {
+			l.fail(l.cannotOpen(err))
+		}
 	}
 	if cfg.Tiered && old.untiered() && (unread || l.logStart.Load() > 0) {
 		l.dir().Upkeep.After(0, l.checkpointStart)

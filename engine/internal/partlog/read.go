@@ -121,35 +121,6 @@ func (r logRead) once() (ReadInfo, error) {
 // errNextSegment: no batch at or above the offset in this segment.
 var errNextSegment = errors.New("offset is in a later segment")
 
-// checkGap distinguishes a compaction gap from a missing segment when neither s nor next has a batch
-// at the offset. If the log is not compacted and shows no sign of earlier compaction, and no roll has left
-// the gap, it returns ErrCorrupt.
-func (r logRead) checkGap(s, next *segment.Segment) error {
-	l := r.log
-	if l.cfg.Load().Compact || s.GapKnown() {
-		return nil
-	}
-	if r.noWait {
-		return ErrWouldBlock
-	}
-	if allowed, err := s.GapAllowed(next); err != nil {
-		return err
-	} else if allowed {
-		s.MarkGapKnown()
-		return nil
-	}
-	end, whole, err := s.Contiguous()
-	if err != nil {
-		return err
-	}
-	if whole && l.dir().CleanedTo(l.tp) == 0 {
-		return fmt.Errorf("%w: %s ends at offset %d, the next segment begins at %d, and no batch contains offset %d",
-			ErrCorrupt, s.Path(), end, next.Base, r.offset)
-	}
-	s.MarkGapKnown()
-	return nil
-}
-
 // readFailed adds the log's name to a read error and classifies it: a short file is ErrCorrupt, and an
 // I/O error is ErrStorage. It does not take the directory offline.
 func (l *Log) readFailed(err error) error {

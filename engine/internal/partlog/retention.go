@@ -95,6 +95,11 @@ func (r retention) syncKept(n int, uploaded int64) error {
 // of a tiered log, hold up appends.
 func (r retention) deleteOldest(uploaded, announced int64) (n int, _ error) {
 	l := r.log
+	if l.noGapsFrom.Load() != NoOffset { // so that the first sync covers it
+		l.appendMu.Lock()
+		l.raiseNoGaps(min(1, len(l.segments)-1))
+		l.appendMu.Unlock()
+	}
 	l.appendMu.LockBriefly()
 	path, synced := l.path, slices.Clone(l.segments)
 	l.appendMu.Unlock()
@@ -124,7 +129,7 @@ func (r retention) deleteOldest(uploaded, announced int64) (n int, _ error) {
 		}
 	}
 	nextIsDurable := syncErr == nil && n < len(synced) && slices.Equal(synced[:n+1], l.segments[:n+1])
-	if !nextIsDurable {
+	if raised := l.raiseNoGaps(n); raised || !nextIsDurable {
 		if err := l.env.FS.SyncDir(l.path); err != nil {
 			return 0, r.failed(err)
 		}

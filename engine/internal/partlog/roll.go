@@ -101,6 +101,9 @@ func (l *Log) roll(base int64) error {
 	if err := l.markContiguous(); err != nil {
 		return err
 	}
+	if l.cfg.Load().Compact && l.noGapsFrom.Load() == NoOffset {
+		l.markNoGaps(old.Base)
+	}
 	next, err := l.env.Pool.Create(l.path, base, l.env.NowMs())
 	if err != nil {
 		return err

@@ -104,6 +104,9 @@ func (r restart) replaceSegments(next *segment.Segment, tmp string) error {
 	l.pins().truncate(0)
 	gone := l.segments
 	l.hideFrom(nil, next, min(l.logStart.Load(), r.offset))
+	if err := l.unmarkNoGaps(); err != nil {
+		return err
+	}
 	for n := len(gone) - 1; n >= 0; n-- {
 		if err := l.deleteSegment(gone[n], true); err != nil {
 			return err

@@ -80,7 +80,7 @@ func (l View) ReadUnchecked(offset int64, maxBytes int) (ReadInfo, error) {
 func (l View) Truncations() int64 {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	return l.cleanAborts.Load()
+	return int64(l.cleanAborts.Load())
 }
 
 // SegmentAt returns the segment that holds an offset, or nil if the offset is not in the local log.

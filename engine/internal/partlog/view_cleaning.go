@@ -15,7 +15,7 @@ import (
 // to Swap, which rejects it if the log has changed meanwhile.
 type Cleaning struct {
 	View
-	aborts int64 // Log.cleanAborts when the cleaning began
+	aborts int32 // Log.cleanAborts when the cleaning began
 }
 
 // ErrCleaningAborted means that the log changed, or the cleaner was stopped.
@@ -53,8 +53,12 @@ func (l Cleaning) LastBatches() map[int64]producer.LastBatch {
 	return l.producers.LastBatches()
 }
 
-// Prepare makes durable what must survive the removal of records.
+// Prepare makes durable what must survive the removal of records. It returns ErrCorrupt if a segment is missing, because merging its
+// neighbours would hide that.
 func (l Cleaning) Prepare() error {
+	if err := l.checkGaps(); err != nil {
+		return err
+	}
 	if err := l.dir().syncRelaxed(false, l.Log); err != nil { // a record may replace a durable one only if it is durable too
 		return err
 	}

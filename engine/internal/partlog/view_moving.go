@@ -92,6 +92,9 @@ func (l Moving) WhileStopped(f func(CopyState) error) (end int64, err error) {
 // Relocate gives the log the durable copy of its files in another directory. It is called within WhileStopped.
 func (l Moving) Relocate(to *Dir, segments []*segment.Segment, snapshots []int64) {
 	l.path, l.snapshots.offsets, l.changed, l.contiguousFrom = segments[0].Dir(), snapshots, true, NoOffset
+	if mark := l.noGapsFrom.Swap(NoOffset); mark != NoOffset {
+		l.markNoGaps(mark)
+	}
 	l.viewMu.Lock()
 	l.segments = segments
 	l.viewMu.Unlock()
