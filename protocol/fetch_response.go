@@ -78,6 +78,14 @@ type FetchPartition struct {
 	UnderReplicated bool
 	// ReplicatedTo, unless it is 0, is the value of that field: the high watermark when all replicas were last in sync.
 	ReplicatedTo int64
+	// AppendedMs, unless it is 0, tells a follower by when the leader had appended the records; versions from 12 on.
+	AppendedMs int64
+}
+
+// AppendedMs reads FetchPartition.AppendedMs from a decoded response.
+func AppendedMs(p *kmsg.FetchResponseTopicPartition) int64 {
+	value, _ := Tag(&p.UnknownTags, TagAppended)
+	return (&kbin.Reader{Src: value}).Int64() // 0 if there is none
 }
 
 // UnderReplicated reads FetchPartition.UnderReplicated from a decoded response.
@@ -202,6 +210,9 @@ func (e *FetchEncoder) PartitionTail(dst []byte, p *FetchPartition) []byte {
 	if p.UnderReplicated {
 		count++
 	}
+	if p.AppendedMs != 0 {
+		count++
+	}
 	dst = append(dst, count)
 	if d := p.Diverging; d != nil {
 		dst = append(dst, tagDivergingEpoch, sizeDivergingEpoch)
@@ -219,6 +230,9 @@ func (e *FetchEncoder) PartitionTail(dst []byte, p *FetchPartition) []byte {
 		dst = kbin.AppendInt64(append(kbin.AppendUvarint(dst, TagUnderReplicated), 8), p.ReplicatedTo)
 	} else if p.UnderReplicated {
 		dst = append(kbin.AppendUvarint(dst, TagUnderReplicated), 0)
+	}
+	if p.AppendedMs != 0 {
+		dst = kbin.AppendInt64(append(kbin.AppendUvarint(dst, TagAppended), 8), p.AppendedMs)
 	}
 	return dst
 }

@@ -7,6 +7,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 const (
 	// TagUnderReplicated is in a partition of a Fetch response: see FetchPartition.UnderReplicated.
 	TagUnderReplicated = 10_000
+	// TagAppended is there too: see FetchPartition.AppendedMs.
+	TagAppended = 10_045
 	// TagTrackedEpoch is in a BrokerRegistration request: the broker epoch (int64) for which the
 	// broker has tracked its unflushed records.
 	TagTrackedEpoch = 10_001
@@ -91,6 +93,8 @@ const (
 	TagUnmoved = 10_044
 	// TagAbsence, in the stored value of a copied offset, is an int64: for how many milliseconds the link's source has lacked it.
 	TagAbsence = 10_095
+	// TagAccounted, in the stored value of an offset, is an int32: how many of the topic's partitions are not new to the group.
+	TagAccounted = 10_096
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

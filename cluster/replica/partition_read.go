@@ -93,6 +93,8 @@ type FetchResult struct {
 	UnderReplicated bool
 	// ReplicatedTo is set with UnderReplicated for a compacted partition: see state.Replication.ReplicatedTo.
 	ReplicatedTo int64
+	// AppendedMs is set for a follower: see engine.Range.AppendedMs.
+	AppendedMs int64
 	// AtEnd means that there is nothing to read at the offset, regardless of the byte limits, until
 	// the partition signals its watchers again. Signals is the partition's signal count when the read
 	// began.
@@ -208,6 +210,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	}
 	if req.Isolation == ReadLogEnd && info.Range != nil {
 		info.Range.SetForReplica()
+		res.AppendedMs = info.Range.AppendedMs()
 		p.sentTo(req, info.Size)
 		p.noteSent(req.Replica)
 	} else if info.Range != nil {

@@ -81,7 +81,7 @@
 // # Differences from Kafka
 //
 //   - A segment expires by its largest timestamp or by the time of its upload, whichever is earlier, so
-//     that a timestamp in the future does not keep all later segments.
+//     that a timestamp in the future does not keep all later segments. Unless a retention is set, only the upload counts.
 //   - The active segment is rolled when its oldest record has waited for the upload time limit, unless
 //     the topic delays uploads with remote.copy.lag.ms and remote.copy.lag.bytes, or is only backed up.
 //   - Those settings delay an upload only until the next recovery point, or the deletion of the records.

@@ -417,6 +417,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 		Index: req.Partition, HighWatermark: res.HighWatermark,
 		LastStable: res.LastStableOffset, LogStartOffset: res.LogStartOffset,
 		PreferredReadReplica: -1, Diverging: res.Diverging, UnderReplicated: res.UnderReplicated, ReplicatedTo: res.ReplicatedTo,
+		AppendedMs: res.AppendedMs,
 	}
 	if res.Redirected {
 		p.PreferredReadReplica = res.Preferred

@@ -1,6 +1,7 @@
 package fetcher
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -140,7 +141,10 @@ func (f *fetcher) append(part *partition, data *kmsg.FetchResponseTopicPartition
 			f.failed(part, err)
 			return
 		}
-		if err := part.replica.Appended(part.epoch, data.HighWatermark); err != nil {
+		if ms := protocol.AppendedMs(data); ms > 0 {
+			err = part.writer().Backdate(ms)
+		}
+		if err := cmp.Or(err, part.replica.Appended(part.epoch, data.HighWatermark)); err != nil {
 			f.failed(part, err)
 			return
 		}

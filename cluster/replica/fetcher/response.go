@@ -116,7 +116,7 @@ func (f *fetcher) processAtOnce(part *partition, data *kmsg.FetchResponseTopicPa
 		return false
 	case !part.replica.InStep(data.HighWatermark), data.LogStartOffset > part.log.LogStartOffset():
 		return false
-	case f.processing.bytes+len(data.RecordBatches) > loopBytes:
+	case f.processing.bytes+len(data.RecordBatches) > loopBytes, protocol.AppendedMs(data) != 0:
 		return false
 	}
 	if len(data.RecordBatches) > 0 {

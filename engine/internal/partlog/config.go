@@ -24,6 +24,8 @@ type LogConfig struct {
 	Delete            bool  // cleanup.policy has delete
 	Compact           bool  // cleanup.policy has compact
 
+	// RetentionFromAppend means that nobody has set RetentionMs. It then counts from the later of a record's timestamp and its append.
+	RetentionFromAppend bool
 	// RetentionHeldUntil is the time before which RetentionMs does not apply, in Unix milliseconds. A restore sets it.
 	RetentionHeldUntil int64
 	// Mirror limits retention to the records that another cluster has deleted; see Log.SetSourceStart.
@@ -70,6 +72,10 @@ func (c *LogConfig) RetentionMsAt(now int64) int64 {
 	}
 	return c.RetentionMs
 }
+
+// CountsFromAppend reports whether the age of a record counts from its append, if that is later than its timestamp. A mirror
+// follows its source instead.
+func (c *LogConfig) CountsFromAppend() bool { return c.Delete && c.RetentionFromAppend && !c.Mirror }
 
 // untiered reports whether the topic is known not to use tiered storage.
 func (c *LogConfig) untiered() bool { return !c.Tiered && !c.provisional }

@@ -23,8 +23,8 @@ type retentionPlan struct {
 	start     int64 // the log start offset without them
 	// localEnd is the end of the segments that are past a limit, whether they are uploaded or not.
 	localEnd int64
-	// seal means that the active segment is past a local limit, and must be sealed to be uploaded. As in Kafka, that waits until the
-	// earlier segments are uploaded: a roll at each check could add segments faster than a slow store takes them.
+	// seal means that the active segment outlivesTimestamps. Or it is past a local limit, and must be sealed to be uploaded. As in Kafka,
+	// that waits until the earlier segments are uploaded: a roll at each check could add segments faster than a slow store takes them.
 	seal bool
 }
 
@@ -44,7 +44,11 @@ func (r retention) plan(uploaded, upTo int64) (plan retentionPlan, err error) {
 	if remote := l.tier.remote(); remote != nil && plan.start < remote.end && now-remote.maxTimestamp <= maxMs {
 		maxMs = -1
 	}
-	plan.deletable, err = r.pastLimits(0, min(upTo, l.RetentionEnd()), now, maxMs, maxBytes, (*segment.Segment).RetentionTimestamp)
+	since := (*segment.Segment).RetentionTimestamp
+	if cfg.CountsFromAppend() {
+		since, plan.seal = r.timestampOrAppend, r.outlivesTimestamps(cfg, now)
+	}
+	plan.deletable, err = r.pastLimits(0, min(upTo, l.RetentionEnd()), now, maxMs, maxBytes, since)
 	if err != nil {
 		return plan, err
 	}
@@ -56,7 +60,7 @@ func (r retention) plan(uploaded, upTo int64) (plan retentionPlan, err error) {
 		return plan, nil
 	}
 	now = l.env.NowMs() // the store keeps these records, so a doubtful clock need not fill the disk
-	since := func(s *segment.Segment) (int64, error) { return s.LocalRetentionTimestamp(now) }
+	since = func(s *segment.Segment) (int64, error) { return s.LocalRetentionTimestamp(now) }
 	past, err := r.pastLimits(plan.deletable, upTo, now, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, since)
 	if err != nil || past == 0 {
 		return plan, err
@@ -65,7 +69,7 @@ func (r retention) plan(uploaded, upTo int64) (plan retentionPlan, err error) {
 	for plan.deletable < past && (r.segmentEnd(plan.deletable) <= uploaded || planted.Is(planted.DeletedBeforeUpload)) {
 		plan.deletable++
 	}
-	plan.seal = past == len(l.segments) && plan.deletable == past-1
+	plan.seal = plan.seal || (past == len(l.segments) && plan.deletable == past-1)
 	return plan, nil
 }
 

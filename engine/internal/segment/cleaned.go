@@ -34,6 +34,7 @@ func (p *Pool) CreateCleaned(dir string, base int64) (*Segment, error) {
 func (s *Segment) FinishCleaned(aborted []index.AbortedTxn, firstWriteMs int64, lastWrite time.Time) error {
 	fsys := s.pool.fs
 	s.firstWriteMs.Store(firstWriteMs)
+	s.setAppended(lastWrite.UnixMilli())
 	s.sealed.Store(true)
 	if err := s.finishIndexes(); err != nil {
 		return err

@@ -158,6 +158,7 @@ func (c *Copy) Sync(aborted []index.AbortedTxn, lastWrite time.Time) error {
 	if err := fsys.SetModTime(s.Path(), lastWrite); err != nil { // retention may depend on it
 		return err
 	}
+	s.setAppended(lastWrite.UnixMilli())
 	if err := c.syncLog(file); err != nil {
 		return err
 	}

@@ -108,7 +108,7 @@ func (s *Segment) rebuildIndexesLocked(f vfs.File) error {
 		pos = b.End()
 	}
 	s.maxTimestamp.Store(ix.maxTimestamp)
-	s.offsetOfMaxTimestamp.Store(ix.offsetOfMax)
+	s.setOffsetOfMax(ix.offsetOfMax)
 	if err := s.finishIndexes(); err != nil && !vfs.IsExhausted(err) { // on a full disk they are used from memory
 		return err
 	}
@@ -164,7 +164,7 @@ func (ix *indexer) add(s *Segment, b ondisk.BatchInfo) error {
 // indexes. The segment is pinned.
 func (s *Segment) finishIndexes() error {
 	if ts := s.maxTimestamp.Load(); ts >= 0 {
-		if err := s.times.Append(index.TimeEntry{Timestamp: ts, RelOffset: int32(s.offsetOfMaxTimestamp.Load() - s.Base)}); err != nil {
+		if err := s.times.Append(index.TimeEntry{Timestamp: ts, RelOffset: s.maxAt.Load()}); err != nil {
 			return err
 		}
 	}

@@ -52,7 +52,7 @@ func (s *Segment) OpenActive(all bool, interval int) (end int64, complete bool, 
 		s.bytesSinceIndex += int32(b.Size)
 		if b.MaxTimestamp > s.maxTimestamp.Load() {
 			s.maxTimestamp.Store(b.MaxTimestamp)
-			s.offsetOfMaxTimestamp.Store(b.LastOffset)
+			s.setOffsetOfMax(b.LastOffset)
 		}
 	})
 	if err == nil && !matches {
@@ -82,7 +82,7 @@ func (s *Segment) checkLastTime(f vfs.File, size int64) (whole bool, err error) 
 			return false, index.ErrDamaged
 		}
 		s.maxTimestamp.Store(e.Timestamp)
-		s.offsetOfMaxTimestamp.Store(offset)
+		s.setOffsetOfMax(offset)
 		pos = at.Position
 	}
 	var w ondisk.HeaderWalk
@@ -137,13 +137,13 @@ func (s *Segment) trustedStart(f vfs.File, recoveryPoint int64) (pos, end int64,
 	}
 	s.bytesSinceIndex = 0
 	s.maxTimestamp.Store(-1)
-	s.offsetOfMaxTimestamp.Store(-1)
+	s.maxAt.Store(-1)
 	if !trusted {
 		return 0, s.Base, s.dropIndexes()
 	}
 	if e, found := s.times.LastEntry(); found {
 		s.maxTimestamp.Store(e.Timestamp)
-		s.offsetOfMaxTimestamp.Store(s.Base + int64(e.RelOffset))
+		s.maxAt.Store(e.RelOffset)
 	}
 	return at.Position, at.BaseOffset, nil // the entry's own batch is checked once more and counts as indexed
 }

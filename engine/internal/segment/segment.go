@@ -24,8 +24,9 @@ type Segment struct {
 	size atomic.Int64
 	// maxTimestamp is the largest record timestamp, -1 when empty, or unknownTimestamp until it is read from
 	// the time index.
-	maxTimestamp         atomic.Int64
-	offsetOfMaxTimestamp atomic.Int64
+	maxTimestamp atomic.Int64
+	maxAt        atomic.Int32  // the offset that has it, minus Base
+	appended     atomic.Uint32 // AppendedMs in seconds
 	// bound is the next segment's base offset, an exclusive upper bound for this segment's offsets; 0
 	// if there is no next segment.
 	bound          atomic.Int64
@@ -86,7 +87,7 @@ func (p *Pool) New(dir string, base, nowMs int64) *Segment {
 	s.Txns.segment = s
 	s.firstTimestamp.Store(-1)
 	s.maxTimestamp.Store(-1)
-	s.offsetOfMaxTimestamp.Store(-1)
+	s.maxAt.Store(-1)
 	s.firstWriteMs.Store(nowMs)
 	s.indexLoaded.Store(true)
 	return s
@@ -102,6 +103,7 @@ func (p *Pool) Found(dir string, base, next int64) (*Segment, error) {
 	s.size.Store(info.Size)
 	s.MarkWrittenBack(info.Size)
 	s.firstWriteMs.Store(info.ModTime.UnixMilli())
+	s.setAppended(info.ModTime.UnixMilli())
 	s.maxTimestamp.Store(unknownTimestamp)
 	s.indexLoaded.Store(false)
 	s.sealed.Store(next > 0)

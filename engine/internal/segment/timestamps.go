@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"kserver/engine/index"
@@ -26,7 +27,7 @@ func (s *Segment) LargestTimestamp() (int64, error) {
 		return 0, err
 	}
 	if e, ok := s.times.LastEntry(); ok && s.maxTimestamp.CompareAndSwap(unknownTimestamp, e.Timestamp) {
-		s.offsetOfMaxTimestamp.Store(s.Base + int64(e.RelOffset))
+		s.maxAt.Store(e.RelOffset)
 	}
 	s.maxTimestamp.CompareAndSwap(unknownTimestamp, -1)
 	return s.maxTimestamp.Load(), nil
@@ -61,6 +62,25 @@ func (s *Segment) LastWrite() (time.Time, error) {
 		err = ErrGone
 	}
 	return info.ModTime, err
+}
+
+// AppendedMs is LastWrite in ms, from memory and rounded up to a second. It is 0 for a new segment without records.
+func (s *Segment) AppendedMs() int64 { return 1000 * int64(s.appended.Load()) }
+
+func (s *Segment) setAppended(ms int64) {
+	s.appended.Store(uint32(min(max(0, ms+999)/1000, math.MaxUint32)))
+}
+
+// setOffsetOfMax stores the offset that has the largest timestamp, or -1.
+func (s *Segment) setOffsetOfMax(offset int64) { s.maxAt.Store(int32(max(-1, offset-s.Base))) }
+
+// Backdate makes ms the time of the last write, if it is earlier. Only the segment's writer may call it.
+func (s *Segment) Backdate(ms int64) error {
+	if ms >= s.AppendedMs() {
+		return nil
+	}
+	s.setAppended(ms)
+	return s.pool.fs.SetModTime(s.Path(), time.UnixMilli(ms))
 }
 
 // FirstWrite is the time in ms of the first append, of the creation before that, or of the last append for a segment found on disk.

@@ -39,6 +39,7 @@ func (s *Segment) IndexFull(maxBytes int) bool {
 func (s *Segment) NoteAppend(b []byte, nowMs, maxTimestamp int64) {
 	start := s.Size()
 	s.keep(b, start)
+	s.setAppended(nowMs)
 	if s.fresh.note(start, nowMs); start == 0 {
 		s.firstWriteMs.Store(nowMs)
 	}
@@ -49,11 +50,11 @@ func (s *Segment) NoteAppend(b []byte, nowMs, maxTimestamp int64) {
 
 // Index adds the next batch to the indexes, which get an entry for each interval bytes. The segment is pinned.
 func (s *Segment) Index(b ondisk.BatchInfo, interval int) error {
-	ix := indexer{interval, int(s.bytesSinceIndex), s.maxTimestamp.Load(), s.offsetOfMaxTimestamp.Load()}
+	ix := indexer{interval, int(s.bytesSinceIndex), s.maxTimestamp.Load(), s.Base + int64(s.maxAt.Load())}
 	err := ix.add(s, b)
 	s.bytesSinceIndex = int32(ix.sinceEntry)
 	s.maxTimestamp.Store(ix.maxTimestamp)
-	s.offsetOfMaxTimestamp.Store(ix.offsetOfMax)
+	s.setOffsetOfMax(ix.offsetOfMax)
 	return err
 }
 
@@ -146,6 +147,6 @@ func (s *Segment) rescanTimestamps(f vfs.File) error {
 		})
 	}
 	s.maxTimestamp.Store(largest)
-	s.offsetOfMaxTimestamp.Store(at)
+	s.setOffsetOfMax(at)
 	return err
 }
