@@ -30,10 +30,14 @@ const (
 	compactsKey = "log.compacts"
 	// cachesKey is declared as 1 by a broker whose file lets it acknowledge records before they are synced.
 	cachesKey = "log.caches"
+	// keepsOffsetsKey is declared as 1 by a broker that keeps offsets while they can be used.
+	keepsOffsetsKey = "keeps.offsets"
 	// registryKey is declared as 1 by a broker that serves the schema registry.
 	registryKey = "schema.registry"
 	// inDoubtKey is declared as 1 by the controller, for a broker that has no proof of a clean shutdown.
 	inDoubtKey = "in.doubt"
+	// reportsLossesKey is declared as 1 by the controller, for a broker whose disks are known to be from its last run.
+	reportsLossesKey = "reports.losses"
 	// forwardsKey is declared as 1 by all releases after 0.8.0.
 	forwardsKey = "link.forwards"
 	// defaultPrefix is followed by KEY=VALUE, because these values do not fit into a range.
@@ -136,6 +140,15 @@ func (b *Broker) CachesByDefault() bool {
 	return ok
 }
 
+// DeclareKeepsOffsets returns the feature range that declares keepsOffsetsKey.
+func DeclareKeepsOffsets() FeatureRange { return Declare(keepsOffsetsKey, 1) }
+
+// KeepsOffsets reports whether the broker has declared that.
+func (b *Broker) KeepsOffsets() bool {
+	_, ok := b.Declared(keepsOffsetsKey)
+	return ok
+}
+
 // DeclareInDoubt returns the feature range with which the controller declares that it compares the broker's logs with
 // others before it elects them.
 func DeclareInDoubt() FeatureRange { return Declare(inDoubtKey, 1) }
@@ -143,6 +156,15 @@ func DeclareInDoubt() FeatureRange { return Declare(inDoubtKey, 1) }
 // InDoubt reports whether the controller has declared that.
 func (b *Broker) InDoubt() bool {
 	_, ok := b.Declared(inDoubtKey)
+	return ok
+}
+
+// DeclareReportsLosses returns the feature range with which the controller declares reportsLossesKey.
+func DeclareReportsLosses() FeatureRange { return Declare(reportsLossesKey, 1) }
+
+// ReportsLosses reports whether the controller has declared that.
+func (b *Broker) ReportsLosses() bool {
+	_, ok := b.Declared(reportsLossesKey)
 	return ok
 }
 

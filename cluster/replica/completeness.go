@@ -94,9 +94,10 @@ const (
 )
 
 // asLeader decides for a log whose partition may have records in the bucket, and was restored up to the
-// offset restoreTo. undecided means that a transaction from the bucket is still open.
-func (h holdings) asLeader(restoreTo int64, undecided bool) leaderStep {
-	if h.State == engine.NeverWritten || h.Partial() || h.end < restoreTo || undecided {
+// offset restoreTo. unused means that its Emptiness is Unused, and undecided that a transaction from the bucket is still open.
+func (h holdings) asLeader(restoreTo int64, unused, undecided bool) leaderStep {
+	mayBeLost := h.State == engine.NeverWritten && (h.Replaced || !unused)
+	if mayBeLost || h.Partial() || h.end < restoreTo || undecided {
 		return restore
 	}
 	return serve

@@ -39,10 +39,10 @@ func TestCompletenessDecisions(t *testing.T) {
 		if got := c.asFollower(5, 10, false, false, batch); got != c.follower {
 			t.Errorf("%s: step %d as a follower, want %d", name, got, c.follower)
 		}
-		if got := c.asLeader(c.end, false); got != c.leader {
+		if got := c.asLeader(c.end, false, false); got != c.leader {
 			t.Errorf("%s: step %d as the leader, want %d", name, got, c.leader)
 		}
-		if c.asLeader(c.end+1, false) != restore || c.asLeader(c.end, true) != restore {
+		if c.asLeader(c.end+1, true, false) != restore || c.asLeader(c.end, true, true) != restore {
 			t.Errorf("%s: serves without the end or the markers of a restored partition", name)
 		}
 	}

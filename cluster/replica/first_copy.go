@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/replica/fetcher"
 	"kserver/engine"
 	"kserver/protocol"
@@ -19,7 +20,10 @@ func (p follower) InStep(highWatermark int64) bool {
 // Admit decides whether a response may continue a compacted log, and marks an unfinished copy.
 func (p follower) Admit(epoch int32, data *kmsg.FetchResponseTopicPartition) (_ fetcher.Verdict, err error) {
 	if !p.log.Config().Compact {
-		return fetcher.Append, nil
+		if h := holdingsOf(p.log); (h.Replaced || h.State == engine.MaybeShort) && h.end >= p.copyEnd(data.HighWatermark) {
+			err = p.log.AsFollower(epoch).EndFirstCopy() // the mark of markReplaced
+		}
+		return fetcher.Append, err
 	}
 	w, highWatermark, batches := p.log.AsFollower(epoch), p.copyEnd(data.HighWatermark), data.RecordBatches
 	predates := p.log.LatestEpoch() < p.assignedIn.Load() && !p.gapsAreTheSources(epoch, highWatermark, batches)
@@ -104,11 +108,14 @@ func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
 	assertHoldings(3, log, log.Unreplicated(), func(h holdings) bool { return h.State == engine.MaybeShort })
 }
 
-// markReplaced marks a new log of a partition that is older than it, for Restoration.Lost. The mark ends when the
-// replica has heard from a leader or from the bucket. Only two topics treat a lost partition differently from an unused one.
-func (m *Manager) markReplaced(log *engine.Log, tp engine.TopicPartition) {
+// markReplaced marks a new log of a partition that is older than it, so that it is not taken for unused, even after a restart. The
+// mark ends when the replica has heard from a leader or from the bucket. A replica that is no candidate needs none, because it leads
+// only after that, or after an unclean election. But two topics also use it for Restoration.Lost.
+func (m *Manager) markReplaced(log *engine.Log, state *metadata.Partition) {
+	tp := log.TopicPartition()
 	lossMatters := tp.Topic == protocol.ConsumerOffsetsTopic || tp.Topic == protocol.SchemasTopic
-	if m.cfg.Restore == nil || !lossMatters || log.Completeness().State != engine.NeverWritten {
+	mayLead := state.MayBeComplete(m.cfg.NodeID) || len(state.Replicas) == 1
+	if m.cfg.Restore == nil || !(mayLead || lossMatters) || log.Completeness().State != engine.NeverWritten {
 		return
 	}
 	if err := log.Unreplicated().MarkMaybeShort(); err != nil {

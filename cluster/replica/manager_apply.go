@@ -111,7 +111,10 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 		create = m.cfg.Logs.Reopen
 	}
 	short := known && cfg.Compact && len(t.Partitions[index].Replicas) > 1 && m.mayBeShort(tp)
-	_, found := m.cfg.Logs.Log(tp)
+	origin := created
+	if known {
+		origin = m.originOf(tp)
+	}
 	m.suggestDir(t.ID, tp)
 	log, err := create(tp, t.ID, cfg)
 	if err != nil {
@@ -120,12 +123,22 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 	if short {
 		m.markShort(log, tp)
 	}
-	if known && !found && cfg.Compact {
-		m.markReplaced(log, tp)
+	if origin == notFound && stored(t.Name, &cfg) {
+		m.markReplaced(log, t.Partitions[index])
 	}
 	p := m.newPartition(log)
-	p.reopened = known
+	p.origin = origin
 	return p, nil
+}
+
+// originOf looks for the log of a partition that is older than this run. Call it before the log is reopened.
+func (m *Manager) originOf(tp engine.TopicPartition) origin {
+	if log, ok := m.cfg.Logs.Log(tp); ok {
+		if _, ok := log.TopicID(); ok { // otherwise its files may have been deleted
+			return found
+		}
+	}
+	return notFound
 }
 
 // assign makes a partition a leader or a follower according to the metadata. It returns the

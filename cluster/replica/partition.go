@@ -25,8 +25,8 @@ type Partition struct {
 	gone atomic.Int32
 	// assignedIn is the latest leader epoch in which the replica may have been assigned to this broker.
 	assignedIn atomic.Int32
-	// reopened means that the partition is older than this Partition. It never changes.
-	reopened bool
+	// origin never changes.
+	origin origin
 	// served is set once this replica has served as the leader, or has fetched from one that does. mu guards it.
 	served bool
 
@@ -42,6 +42,15 @@ type Partition struct {
 	consumers purgatory.Watchers // fetches that wait for the high watermark to rise
 	followers purgatory.Watchers // fetches that wait for an append
 }
+
+// origin says where the log of a Partition comes from.
+type origin int8
+
+const (
+	created  origin = iota // the partition is as new as the log
+	found                  // it is older, and the log was on the disk
+	notFound               // it is older, and the log is new
+)
 
 // Leadership is what requests need to know about a partition's leader and replicas.
 type Leadership struct {
@@ -65,6 +74,8 @@ type Leadership struct {
 	Crashed, LeaderDamaged bool
 	// MayRestore is true for a leader whose log may lack records that the bucket has.
 	MayRestore bool
+	// Emptiness is set with MayRestore.
+	Emptiness Emptiness
 	// RestoreTo is the offset up to which the partition was restored, or 0.
 	RestoreTo int64
 	// Rehearsal is, on a leader, the result of MetadataImage.Rehearsal.

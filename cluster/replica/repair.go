@@ -126,6 +126,7 @@ func (m *Manager) replace(p *Partition, swap func() (*engine.Log, error)) (*Part
 	m.stopServing(p, errNotLeader)
 	log, err := swap()
 	next := m.newPartition(log)
+	next.origin = notFound
 	next.assignedIn.Store(p.assignedIn.Load())
 	next.traffic.bytesIn.Store(p.traffic.bytesIn.Load())
 	next.traffic.messagesIn.Store(p.traffic.messagesIn.Load())

@@ -19,14 +19,59 @@ func Snapshotted(topic string) bool {
 	return topic == protocol.ConsumerOffsetsTopic || !protocol.IsInternalTopic(topic)
 }
 
+// Emptiness is what an empty log of a leader says about the records in the bucket.
+type Emptiness int8
+
+const (
+	// MayBeLost means that something says that records may be missing. The partition waits for the bucket.
+	MayBeLost Emptiness = iota
+	// Unproven means that nothing does, but the broker has crashed, as an old copy of its disk would seem to have. Or the
+	// partition was restored, and the bucket may still have later records. It is asked, but its outage keeps nothing offline.
+	Unproven
+	// Unused means that the partition has never had a record, so the bucket is not asked.
+	Unused
+)
+
+// stored reports whether the bucket may get the records of a topic with these settings.
+func stored(topic string, cfg *engine.LogConfig) bool {
+	return cfg.Tiered || (cfg.Compact && Snapshotted(topic))
+}
+
 // setRestore fills in what a leader's log must have to serve without a look at the bucket.
 func (m *Manager) setRestore(l *Leadership, p *Partition, s *Settings) {
 	l.Rehearsal = s.Image != nil && s.Image.Rehearsal()
-	hasSnapshots := s.Log.Compact && Snapshotted(p.TopicPartition().Topic)
-	stored := s.Log.Tiered || (hasSnapshots && !p.keepsServing(l.LeaderEpoch))
+	inBucket := stored(p.TopicPartition().Topic, &s.Log) && (s.Log.Tiered || !p.keepsServing(l.LeaderEpoch))
 	// A new partition has no uploads. The first leader epoch alone does not show that: a sole broker keeps it over a restart.
-	mayHaveUploads := m.cfg.Restore != nil && stored && (l.LeaderEpoch > 0 || p.reopened)
+	mayHaveUploads := m.cfg.Restore != nil && inBucket && (l.LeaderEpoch > 0 || p.origin != created)
 	l.MayRestore = l.RestoreTo > 0 || mayHaveUploads
+	if l.MayRestore && l.RestoreTo == 0 && s.Image != nil {
+		l.Emptiness = p.emptiness(s.Image, l.LeaderEpoch)
+	}
+}
+
+// emptiness judges an empty log that does not replace a missing one. An election that is not unclean makes a replica the leader
+// only if it was given all committed records, so the question is whether this replica can have lost them since.
+func (p *Partition) emptiness(image *metadata.MetadataImage, leaderEpoch int32) Emptiness {
+	p.mu.Lock()
+	served := p.served
+	p.mu.Unlock()
+	own, registered := image.Broker(p.m.cfg.NodeID)
+	switch {
+	case !image.HasOwnFeatures() || passedOver(image, p.ID(), leaderEpoch): // without those, unclean elections are not noted
+		return MayBeLost
+	case served:
+		return Unused
+	case p.origin != found || !registered || (own.InDoubt() && !own.ReportsLosses()):
+		return MayBeLost
+	case own.InDoubt() || image.Rewind(p.ID()).LeaderEpoch > 0:
+		return Unproven
+	}
+	return Unused
+}
+
+// passedOver reports whether an election up to leaderEpoch may have passed over committed records.
+func passedOver(image *metadata.MetadataImage, id metadata.PartitionID, leaderEpoch int32) bool {
+	return leaderEpoch >= metadata.RecoveryEpochGap || image.UncleanSince(id, -1)
 }
 
 // keepsServing reports whether this leader serves already, and no other can have led before leaderEpoch.
@@ -47,7 +92,7 @@ func (p *Partition) restoring(l *Leadership) bool {
 	if r := p.restored.Load(); r != nil && r.epoch == l.LeaderEpoch {
 		return !r.finished
 	}
-	return holdingsOf(p.log).asLeader(l.RestoreTo, p.openBefore(p.settled(l))) == restore
+	return holdingsOf(p.log).asLeader(l.RestoreTo, l.Emptiness == Unused, p.openBefore(p.settled(l))) == restore
 }
 
 // CheckRestored returns nil if consumers can read up to the offset end, and reads the last record to find out.
@@ -141,18 +186,13 @@ func (r *Restoration) BeginCopy() error {
 // Lost reports whether the log may lack records that were committed: it replaces a missing log, its copy is
 // unfinished, or an election may have passed over such records.
 func (r *Restoration) Lost(image *metadata.MetadataImage) bool {
-	recovered := r.epoch >= metadata.RecoveryEpochGap
-	return r.began.Replaced || r.log.Completeness().Partial() || recovered || image.UncleanSince(r.ID(), -1)
+	return r.began.Replaced || r.log.Completeness().Partial() || passedOver(image, r.ID(), r.epoch)
 }
 
-// Unused reports whether the partition is known never to have had a record, so that the bucket need not be asked. An empty
-// log does not show that: it may be an old copy. But this one has been in service, and no election since was unclean.
-func (r *Restoration) Unused(image *metadata.MetadataImage) bool {
-	r.mu.Lock()
-	served := r.served
-	r.mu.Unlock()
-	electionsNoted := image.HasOwnFeatures()
-	return served && electionsNoted && r.log.LogEndOffset() == 0 && r.Leadership().RestoreTo == 0 && !r.Lost(image)
+// Optional reports whether the partition may serve if the bucket does not answer; see Unproven.
+func (r *Restoration) Optional() bool {
+	l := r.Leadership()
+	return l.LeaderEpoch == r.epoch && l.Emptiness == Unproven && r.began.State == engine.NeverWritten && !r.began.Replaced
 }
 
 // LeaderEpoch returns the leader epoch of the Restoration.

@@ -14,18 +14,14 @@ import (
 // the last run ended. Only the broker knows what has happened to single logs, so it reports their losses in the
 // heartbeat that asks to be unfenced.
 
-// reportsLosses is declared in a registration for which doubtAfter was less than MaybeLost. When the response is lost, the
-// broker registers again, and its previous epoch is then no longer that of the previous registration.
-const reportsLosses = "reports.losses"
-
 // doubtAfter returns the doubt about all replicas of a registering broker. Its evidence counts only if it is from the
 // previous registration, old, which is nil if unknown. Kafka's brokers do not track their unsynced writes.
 func doubtAfter(old *metadata.Broker, req *kmsg.BrokerRegistrationRequest) elect.Doubt {
 	if old == nil {
 		return elect.MaybeLost
 	}
-	_, reports := old.Declared(reportsLosses)
-	repeated := reports && old.Incarnation == req.IncarnationID
+	// When the response is lost, the broker registers again, and its previous epoch is then not that of the previous registration.
+	repeated := old.ReportsLosses() && old.Incarnation == req.IncarnationID
 	tag, _ := protocol.Tag(&req.UnknownTags, protocol.TagTrackedEpoch)
 	tracked := len(tag) == 8 && int64(binary.BigEndian.Uint64(tag)) == old.Epoch
 	switch {
@@ -40,7 +36,7 @@ func doubtAfter(old *metadata.Broker, req *kmsg.BrokerRegistrationRequest) elect
 // declare returns what the controller adds to the registration.
 func declare(d elect.Doubt) (features []metadata.FeatureRange) {
 	if d < elect.MaybeLost {
-		features = append(features, metadata.Declare(reportsLosses, 1))
+		features = append(features, metadata.DeclareReportsLosses())
 	}
 	if d > elect.NoDoubt {
 		features = append(features, metadata.DeclareInDoubt())

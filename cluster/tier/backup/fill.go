@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/manifest"
+	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -27,24 +28,32 @@ func (s *Service) Restore(p *replica.Partition) {
 		return
 	}
 	leaderEpoch := p.Leadership().LeaderEpoch
-	s.unused.Post(func() {
+	s.local.Post(func() {
 		if s.ctx.Err() != nil || p.Leadership().LeaderEpoch != leaderEpoch {
 			return
 		}
-		if r, _ := p.BeginRestore(); r == nil || !r.Unused(s.cfg.LatestImage()) || r.Finish(0) != nil { // restore reports the errors
+		switch r, err := p.BeginRestore(); {
+		case r != nil && r.Optional():
+			s.askBriefly(r)
+		case r != nil || err != nil: // restore reports the errors
 			s.restore(p, leaderEpoch, minFillBackoff)
 		}
 	})
 }
 
-func (s *Service) restore(p *replica.Partition, leaderEpoch int32, backoff time.Duration) {
+// fillerOf returns the executor that reads a partition's objects.
+func (s *Service) fillerOf(p *replica.Partition) serial.Executor {
 	tp, id := p.TopicPartition(), p.TopicID()
-	i, offsets := (int(id[0])+int(tp.Partition))%fillers, tp.Topic == protocol.ConsumerOffsetsTopic
-	f := s.fillers[i]
-	if offsets {
-		f = s.offsetsFillers[i]
+	i := (int(id[0]) + int(tp.Partition)) % fillers
+	if tp.Topic == protocol.ConsumerOffsetsTopic {
+		return s.offsetsFillers[i]
 	}
-	f.Post(func() {
+	return s.fillers[i]
+}
+
+func (s *Service) restore(p *replica.Partition, leaderEpoch int32, backoff time.Duration) {
+	tp := p.TopicPartition()
+	s.fillerOf(p).Post(func() {
 		if s.ctx.Err() != nil || p.Leadership().LeaderEpoch != leaderEpoch {
 			return
 		}

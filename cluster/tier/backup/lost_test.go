@@ -26,12 +26,17 @@ func (b *broker) lead(topic string, leaderEpoch int32, tiered bool) *replica.Par
 	}
 	b.apply(&metadata.PartitionRecord{TopicID: topicID, Partition: ledInEpoch(leaderEpoch)})
 	t, _ := b.image.Topic(topic)
-	settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}
+	settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1, Image: b.image}
 	settings.Log.Tiered, settings.Log.Compact = tiered, !tiered
 	b.must(b.replicas.Apply(t, settings, b.restarted))
 	p, _ := b.replicas.Partition(topic, 0)
 	b.must(p.Activate())
 	return p
+}
+
+// register gives the broker a new registration, to which the controller has added what it knows of the last run.
+func (b *broker) register(declared ...metadata.FeatureRange) {
+	b.apply(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1, Features: append(declared, metadata.DeclareStore())}})
 }
 
 // afterLoss returns a broker with an empty disk. The bucket has a snapshot of the topic, with records of leader epoch 2.
@@ -139,6 +144,7 @@ func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
 		"an old copy of a disk": func(b *broker) {
 			b.lead(topic, 0, false)
 			b.restart()
+			b.register(metadata.DeclareInDoubt())
 		},
 		"an election at kserver.version 0": func(b *broker) {
 			b.apply(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: 0})
@@ -185,6 +191,59 @@ func TestUnusedPartitionIsElectedWithoutTheStore(t *testing.T) {
 		p := b.lead("t", 5, tiered)
 		if b.clock.Advance(time.Second); p.Restoring() {
 			t.Errorf("tiered %v: the partition waits", tiered)
+		}
+	}
+}
+
+func TestCleanRestartDoesNotAskTheBucket(t *testing.T) {
+	for _, tiered := range []bool{false, true} {
+		b := newWorld(t).newBroker()
+		b.lead("t", 0, tiered)
+		b.store.SetOutage(objstoretest.ErrInjected)
+		b.restart()
+		if b.lead("t", 1, tiered).Restoring() {
+			t.Errorf("tiered %v: the partition waits", tiered)
+		}
+	}
+}
+
+// An old copy of a running broker's disk looks like a crash.
+func TestCrashedBrokerAsksTheBucketBriefly(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage time.Duration
+		end    int64
+	}{"no outage": {0, 3}, "a short outage": {maxSilence / 2, 3}, "a long outage": {2 * maxSilence, 0}} {
+		b := afterLoss(t, "t", 3)
+		b.store.SetOutage(objstoretest.ErrInjected)
+		b.lead("t", 0, false)
+		b.restart()
+		b.register(metadata.DeclareInDoubt(), metadata.DeclareReportsLosses())
+		p := b.lead("t", 3, false)
+		b.clock.AfterFunc(c.outage, func() { b.store.SetOutage(nil) })
+		if b.clock.Advance(maxSilence); p.Restoring() || p.Log().LogEndOffset() != c.end {
+			t.Errorf("%s: with %d of %d records, the partition waits: %v", name, p.Log().LogEndOffset(), c.end, p.Restoring())
+		}
+	}
+}
+
+// A second start finds the new log, and must not take it for that of an unused partition.
+func TestMissingLogWaitsAfterACleanRestart(t *testing.T) {
+	for _, tiered := range []bool{false, true} {
+		b := newWorld(t).newBroker()
+		b.store.SetOutage(objstoretest.ErrInjected)
+		for epoch := range int32(2) {
+			b.restart()
+			p := b.lead("t", 3+epoch, tiered)
+			if b.clock.Advance(interval); !p.Restoring() {
+				t.Errorf("tiered %v, start %d: the partition serves", tiered, epoch+1)
+			}
+		}
+		b.store.SetOutage(nil)
+		b.clock.Advance(maxFillBackoff)
+		b.store.SetOutage(objstoretest.ErrInjected)
+		b.restart()
+		if b.lead("t", 5, tiered).Restoring() {
+			t.Errorf("tiered %v: the partition waits, although the bucket has had none of its records", tiered)
 		}
 	}
 }
@@ -286,7 +345,7 @@ func TestGroupsDoNotQueueForAStoreThatHangs(t *testing.T) {
 			b.apply(&metadata.PartitionRecord{TopicID: id, Index: index, Partition: ledInEpoch(epoch)})
 		}
 		topic, _ := b.image.Topic(name)
-		settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}
+		settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1, Image: b.image}
 		settings.Log.Compact = true
 		b.must(b.replicas.Apply(topic, settings, false))
 	}

@@ -57,9 +57,11 @@ type Service struct {
 	failures atomic.Int64
 
 	// Each filler restores one partition at a time. The group offsets have their own, so that they do not wait behind other
-	// partitions. unused never waits for the store.
+	// partitions. local never waits for the store.
 	fillers, offsetsFillers [fillers]serial.Executor
-	unused                  serial.Executor
+	local                   serial.Executor
+	// answers counts the results that askBriefly has had from the store.
+	answers atomic.Int64
 
 	backedUp atomic.Pointer[backedUp]
 
@@ -72,7 +74,7 @@ type Service struct {
 
 // New returns a Service that has scheduled its first backups.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, unused: cfg.Executor()}
+	s := &Service{cfg: cfg, local: cfg.Executor()}
 	s.backedUp.Store(&backedUp{-1, cfg.Clock.Now()})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for i := range s.fillers {
