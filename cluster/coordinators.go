@@ -21,10 +21,7 @@ import (
 
 // composeCoordinators creates the group, transaction and share coordinators.
 func (n *Node) composeCoordinators() error {
-	shares := &backend.Shares{
-		NodeID: n.cfg.Broker.NodeID, Image: n.control.Image, Latest: n.control.LatestImage, Replicas: n.replicas, Peers: n.peers,
-		Nodes: n.control.BrokerNode, Timeout: n.cfg.Broker.Network.AnswerTimeout / 2, Do: n.env.Do, Logger: n.logger,
-	}
+	shares := &backend.Shares{Leaders: n.leaders(), Latest: n.control.LatestImage, Do: n.env.Do, Logger: n.logger}
 	if err := n.composeGroups(shares); err != nil {
 		return err
 	}
@@ -34,13 +31,23 @@ func (n *Node) composeCoordinators() error {
 	return n.composeShares(shares)
 }
 
+// leaders returns the coordinators' way to the leaders of partitions.
+func (n *Node) leaders() *backend.Leaders {
+	return &backend.Leaders{
+		NodeID: n.cfg.Broker.NodeID, Image: n.control.Image, Replicas: n.replicas, Peers: n.peers,
+		Nodes: n.control.BrokerNode, Timeout: n.cfg.Broker.Network.AnswerTimeout / 2,
+	}
+}
+
 // composeGroups creates the group coordinator.
-func (n *Node) composeGroups(shares group.ShareStates) (err error) {
+func (n *Node) composeGroups(shares *backend.Shares) (err error) {
 	storage := &backend.Storage{Replicas: n.replicas, Topic: group.TopicName, Do: n.env.Do}
 	topics := backend.Topics{Image: n.control.Image}
 	groups := n.cfg.groupConfig(storage, topics, n.wheel)
 	groups.Mirroring, groups.Majority = topics.Mirroring, &n.majority
 	groups.OffsetsRetention = func() time.Duration { return n.minimum.Load().OffsetsRetention(n.cfg.Broker.Offsets.Retention) }
+	groups.KeepsUsableOffsets = func() bool { return n.minimum.Load().KeepsUsableOffsets(n.cfg.Broker.Offsets.KeepsUsable) }
+	groups.LogStarts = shares.LogStarts
 	groups.Clock, groups.Background, groups.AddToTxn = n.env.Clock, n.env.Disks, n.addOffsetsPartition
 	groups.Times, groups.MaxWaiting = n.groupTimes, n.env.Limits.CoordinatorQueue
 	groups.ShareMaxSize, groups.ShareStates = n.cfg.Broker.Shares.GroupSize, shares

@@ -25,6 +25,9 @@ var defaultKeys = map[string]string{
 	retention.CompactionLagMs: "log.cleaner.min.compaction.lag.ms", retention.TombstoneMs: "log.cleaner.delete.retention.ms",
 }
 
+// unsetRetention is a key among the values that topics inherit. It is "true" if nobody has set their retention.ms.
+const unsetRetention = "retention.ms is unset"
+
 // losses returns the records that a change of settings makes eligible for deletion. It never fails: what it cannot find out is
 // a loss of unknown size.
 func (cc *clusterClient) losses(r resource, change configChange) (losses []command.Loss) {
@@ -94,6 +97,9 @@ func (cc *clusterClient) topicLosses(ctx context.Context, name string, change co
 	for _, e := range entries {
 		if !e.own(kmsg.ConfigResourceTypeTopic) {
 			inherited[e.Name] = deref(e.Value)
+			if e.Name == retention.Ms && e.source == kmsg.ConfigSourceDefaultConfig {
+				inherited[unsetRetention] = "true"
+			}
 		} else if own[e.Name] = deref(e.Value); len(e.synonyms) > 1 {
 			inherited[e.Name] = deref(e.overridden())
 		} else if defaultKeys[e.Name] != "" && slices.Contains(change.unset, e.Name) {
@@ -172,9 +178,18 @@ func lowered(brokers []inheritance, before, after map[string]string) retention.L
 		maps.Copy(values, own)
 		return retention.Of(values)
 	}
+	unset := func(inherited, own map[string]string) bool {
+		return inherited[unsetRetention] != "" && own[retention.Ms] == ""
+	}
 	lowest := retention.All
 	for _, b := range brokers {
-		lowest = retention.Min(lowest, retention.Lowered(limits(b.before, before), limits(b.after, after)))
+		was, is := limits(b.before, before), limits(b.after, after)
+		lowest = retention.Min(lowest, retention.Lowered(was, is))
+		// A retention that is set counts from timestamps alone. That concerns the records which only their late append has kept: a
+		// segment of seven days holds the others for twice the default at most.
+		if unset(b.before, before) && !unset(b.after, after) && was.Ms != retention.Unlimited {
+			lowest.Ms = min(lowest.Ms, max(is.Ms, 2*was.Ms))
+		}
 	}
 	return lowest
 }
@@ -226,8 +241,13 @@ func valuesAfter(entries []configEntry, level kmsg.ConfigSource, change configCh
 		if slices.Contains(change.set, e.Name) {
 			levels[level] = change.values[e.Name]
 		}
-		if len(levels) > 0 {
-			values[e.Name] = levels[slices.Min(slices.Collect(maps.Keys(levels)))]
+		if len(levels) == 0 {
+			continue
+		}
+		source := slices.Min(slices.Collect(maps.Keys(levels)))
+		values[e.Name] = levels[source]
+		if e.Name == "log.retention.hours" && source == kmsg.ConfigSourceDefaultConfig {
+			values[unsetRetention] = "true"
 		}
 	}
 	return values
@@ -238,6 +258,9 @@ func inherit(values map[string]string) map[string]string {
 	inherited := map[string]string{}
 	for key, from := range defaultKeys {
 		inherited[key] = values[from]
+	}
+	if inherited[retention.Ms] == "" && values["log.retention.minutes"] == "" {
+		inherited[unsetRetention] = values[unsetRetention]
 	}
 	for _, key := range []string{"log.retention.minutes", "log.retention.hours"} {
 		inherited[retention.Ms] = cmp.Or(inherited[retention.Ms], inMillis(key, values[key]))

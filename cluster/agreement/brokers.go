@@ -13,6 +13,14 @@ import (
 type broker struct {
 	id     int32
 	values map[string]string
+	unset  unsetKeys
+}
+
+// unsetKeys says which keys a broker leaves unset, of those that then keep more than with the same value set.
+type unsetKeys struct{ logRetention, offsetsRetention bool }
+
+func (b broker) agrees(other broker) bool {
+	return maps.Equal(b.values, other.values) && b.unset == other.unset
 }
 
 // resolve returns the values that a broker would have with further dynamic settings, which may be nil.
@@ -20,7 +28,8 @@ func resolve(image *metadata.MetadataImage, b *metadata.Broker, further map[stri
 	if !b.DeclaresDefaults() {
 		return broker{id: b.ID}
 	}
-	return broker{b.ID, configs.SharedValues(b.DeclaredDefaults(), image.Configs(metadata.BrokerResource("")), dynamic(image, b.ID), further)}
+	levels := []map[string]string{b.DeclaredDefaults(), image.Configs(metadata.BrokerResource("")), dynamic(image, b.ID), further}
+	return broker{b.ID, configs.SharedValues(levels[0], levels[1:]...), unsetKeys{configs.RetentionUnset(levels...), b.KeepsOffsets()}}
 }
 
 func dynamic(image *metadata.MetadataImage, id int32) map[string]string {

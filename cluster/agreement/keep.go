@@ -28,7 +28,7 @@ func MinimumOf(image *metadata.MetadataImage, id int32) *Minimum {
 		own = resolve(image, b, nil)
 	}
 	brokers := established(image, dynamic(image, id))
-	if !slices.ContainsFunc(brokers, func(b broker) bool { return !maps.Equal(b.values, own.values) }) {
+	if !slices.ContainsFunc(brokers, func(b broker) bool { return !b.agrees(own) }) {
 		return nil
 	}
 	return &Minimum{brokers}
@@ -42,6 +42,9 @@ func (m *Minimum) Raise(log *engine.LogConfig, overrides map[string]string) {
 	least := keptByHalf(m.brokers, overrides)
 	if log.Delete {
 		log.RetentionMs, log.RetentionBytes = raiseLimit(log.RetentionMs, least.Ms), raiseLimit(log.RetentionBytes, least.Bytes)
+		if _, own := overrides[retention.Ms]; !own && m.halfOf(func(b broker) bool { return b.unset.logRetention }) {
+			log.RetentionFromAppend = true
+		}
 	}
 	if log.Compact { // an unlimited lag stops the compaction, whereas the policy also decides how the topic is backed up
 		log.MinCompactionLagMs = max(log.MinCompactionLagMs, least.CompactionLagMs)
@@ -132,6 +135,22 @@ func raiseLimit(own, least int64) int64 {
 // OffsetsRetention raises the broker's offsets.retention.minutes to the minimum.
 func (m *Minimum) OffsetsRetention(own time.Duration) time.Duration {
 	return max(own, m.duration(configs.OffsetsRetention, time.Minute))
+}
+
+// KeepsUsableOffsets reports whether the broker, or at least half of the brokers, leave offsets.retention.minutes unset.
+func (m *Minimum) KeepsUsableOffsets(own bool) bool {
+	return own || (m != nil && m.halfOf(func(b broker) bool { return b.unset.offsetsRetention }))
+}
+
+// halfOf reports whether is holds for at least half of the brokers.
+func (m *Minimum) halfOf(is func(broker) bool) bool {
+	n := 0
+	for _, b := range m.brokers {
+		if is(b) {
+			n++
+		}
+	}
+	return n > 0 && 2*n >= len(m.brokers)
 }
 
 // GracePeriod raises the broker's remote.log.delete.grace.ms to the minimum.

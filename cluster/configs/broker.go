@@ -214,6 +214,7 @@ type Offsets struct {
 	SegmentBytes           int               // offsets.topic.segment.bytes
 	CommitTimeout          time.Duration     // offsets.commit.timeout.ms
 	Retention              time.Duration     // offsets.retention.minutes
+	KeepsUsable            bool              // that key is not set, so an offset stays while it can be used
 	RetentionCheckInterval time.Duration     // offsets.retention.check.interval.ms
 	MaxMetadataBytes       int               // offset.metadata.max.bytes
 	Codec                  recordbatch.Codec // offsets.topic.compression.codec

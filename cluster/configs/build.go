@@ -276,6 +276,7 @@ func (p *parser) buildTopics(b *Broker) {
 		SegmentBytes:           p.integer("offsets.topic.segment.bytes"),
 		CommitTimeout:          p.duration("offsets.commit.timeout.ms"),
 		Retention:              millis(scale(p.long("offsets.retention.minutes"), minute)),
+		KeepsUsable:            b.values[OffsetsRetention].setting.Layer == FromDefault,
 		RetentionCheckInterval: p.duration("offsets.retention.check.interval.ms"),
 		MaxMetadataBytes:       p.integer("offset.metadata.max.bytes"),
 		Codec:                  recordbatch.Codec(p.long(keyOffsetsCodec)),

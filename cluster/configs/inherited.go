@@ -82,3 +82,10 @@ func (in Inherited) Value(overrides map[string]string, key string) string {
 	}
 	return text
 }
+
+// RetentionUnset reports whether no level of a broker's settings gives topics a retention.ms.
+func RetentionUnset(levels ...map[string]string) bool {
+	return !slices.ContainsFunc(topicSynonyms[keyRetentionMs], func(s Synonym) bool {
+		return slices.ContainsFunc(levels, func(level map[string]string) bool { return level[s.Name] != "" })
+	})
+}

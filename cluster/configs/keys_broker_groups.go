@@ -28,7 +28,7 @@ var groupsKeys = []*Def{
 		"Segment size of __consumer_offsets, in bytes."),
 	own(Long, "group.coordinator.max.bytes", "0", atLeast(0),
 		"Memory of a broker's groups and committed offsets above which it refuses new groups, in bytes. 0 means an eighth of the "+
-			"machine's memory. An offset takes about 110 bytes, and a group 1.5 KB."),
+			"machine's memory. An offset takes about 125 bytes, and a group 1.5 KB."),
 	obeyed(Int, "offsets.topic.compression.codec", "0", nil, ReadOnly,
 		"Compression codec of __consumer_offsets, as a number: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
 	inert(Int, "offsets.load.buffer.size", "5242880", atLeast(1), ReadOnly, noteLoops,
@@ -36,7 +36,8 @@ var groupsKeys = []*Def{
 	obeyed(Int, "offsets.commit.timeout.ms", "5000", atLeast(1), ReadOnly,
 		"Timeout for writing an offset commit, in milliseconds."),
 	obeyed(Int, "offsets.retention.minutes", "10080", atLeast(1), ReadOnly,
-		"Retention time of the committed offsets of a group without members, in minutes."),
+		"Retention time of the committed offsets of a group without members, in minutes. Unless it is set, "+
+			"they stay longer, until their records are deleted or memory is short."),
 	obeyed(Long, "offsets.retention.check.interval.ms", "600000", atLeast(1), ReadOnly,
 		"Interval between checks for expired offsets, in milliseconds."),
 	obeyed(Int, "offset.metadata.max.bytes", "4096", nil, ReadOnly,

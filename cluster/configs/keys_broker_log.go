@@ -26,7 +26,8 @@ var logKeys = []*Def{
 	obeyed(Int, "log.retention.minutes", null, nil, ReadOnly,
 		"Age at which records are deleted, in minutes; overrides log.retention.hours."),
 	obeyed(Int, "log.retention.hours", "168", nil, ReadOnly,
-		"Age at which records are deleted, in hours; -1 means no limit."),
+		"Age at which records are deleted, in hours; -1 means no limit. Unless a retention is set, the age counts from the append "+
+			"if that is later than the timestamp."),
 	obeyed(Long, "log.retention.bytes", "-1", nil, ClusterWide,
 		"Size of a partition above which its oldest segments are deleted, in bytes; -1 means no limit."),
 	obeyed(Long, "log.retention.check.interval.ms", "300000", atLeast(1), ReadOnly,

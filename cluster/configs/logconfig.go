@@ -71,8 +71,12 @@ func ResolveStored(b *Broker, topic string, overrides map[string]string) (_ Topi
 }
 
 func (b *Broker) resolved(topic string, overrides map[string]string, values topicValues) Topic {
+	log := logConfig(values, b.flushMessages(topic, overrides))
+	_, ownRetention := overrides[keyRetentionMs]
+	isStatic := func(s Synonym) bool { return b.values[s.Name].setting.Layer != FromDefault }
+	log.RetentionFromAppend = !ownRetention && !slices.ContainsFunc(topicSynonyms[keyRetentionMs], isStatic) && RetentionUnset(b.shared, b.own)
 	return Topic{
-		Log: logConfig(values, b.flushMessages(topic, overrides)), MinInsyncReplicas: b.minISR(overrides),
+		Log: log, MinInsyncReplicas: b.minISR(overrides),
 		ThrottledLeaders: values[keyLeadersThrottled].parsed.([]string), ThrottledFollowers: values[keyFollowersThrottled].parsed.([]string),
 		AcceptsDeadLetters: values.boolean(AcceptsDeadLetters), CopyDisabled: values.boolean(keyCopyDisable),
 		DeleteOnDisable: values.boolean(keyDeleteOnDisable) && !values[keyRemoteStorage].unreadable,

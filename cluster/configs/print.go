@@ -40,7 +40,7 @@ func (e *Effective) isDefault() bool {
 }
 
 // countIfSet are the keys that act differently whenever they are set, even to their default value.
-var countIfSet = []string{"security.inter.broker.protocol", keyDefaultFactor, keyMinISR}
+var countIfSet = []string{"security.inter.broker.protocol", keyDefaultFactor, keyMinISR, "log.retention.hours", OffsetsRetention}
 
 // Print writes the effective configuration as a properties file that starts an identical broker,
 // with the origin of each value. Null values, secrets and defaults that would conflict are commented out.

@@ -26,6 +26,7 @@ func TestResolveDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := Topic{Log: engine.DefaultLogConfig(), CopyLagBytes: -1}
+	want.Log.RetentionFromAppend = true
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(engine.LogConfig{})); diff != "" {
 		t.Errorf("-engine +configs:\n%s", diff)
 	}

@@ -179,6 +179,9 @@ func declaredSettings(b *configs.Broker, sealingKey *[32]byte) []metadata.Featur
 	declared := slices.Concat(declaredReplication(b), metadata.DeclareCapabilities(),
 		metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
 	declared = append(declared, metadata.DeclareForwarding())
+	if b.Offsets.KeepsUsable {
+		declared = append(declared, metadata.DeclareKeepsOffsets())
+	}
 	defaults, _ := configs.ResolveStored(b, "", nil)
 	if defaults.Log.FlushMessages > 1 {
 		declared = append(declared, metadata.DeclareCachesByDefault())

@@ -157,6 +157,9 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 			if err := p.applyTopic(d, image, c.Before, c.After, known); err != nil {
 				return err
 			}
+			if c.Before != nil && len(c.Before.Partitions) < len(c.After.Partitions) {
+				p.cfg.Groups.PartitionsAdded(backend.TopicInfo(c.After), int32(len(c.Before.Partitions)))
+			}
 			continue
 		}
 		p.removeTiering(c.Before)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -161,4 +162,28 @@ func TestSizesOnAStoppedBrokerAreUnknown(t *testing.T) {
 	c.kill(3)
 	c.contains(exitOK, "topic delete orders --dry-run", "records unknown -> none", "size on disk unknown -> none")
 	c.contains(exitOK, "cluster drain 3 --dry-run", "to copy none -> unknown")
+}
+
+// Records with old timestamps stay only while nobody has set a retention, so setting even a longer one deletes them.
+func TestPreviewOfTheFirstRetention(t *testing.T) {
+	t.Parallel()
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
+	for topic, days := range map[string]int{"copy": 60, "plain": 10} {
+		record := fmt.Sprintf(`{"timestamp":%d,"value":"v"}`, time.Now().AddDate(0, 0, -days).UnixMilli())
+		u.run(exitOK, "topic", "create", topic)
+		u.run(exitOK, "produce", topic, "--input", "json", "--file", u.file(record))
+	}
+	for line, want := range map[string]string{
+		"config set topic copy retention.ms=2592000000":         "copy loses 1 of its 1",
+		"config set broker default log.retention.ms=2592000000": "copy loses 1 of its 1",
+		"config set topic copy retention.ms=7776000000":         "",
+		"config set topic copy retention.ms=-1":                 "",
+		"config set topic copy retention.bytes=1000000":         "",
+		"config set topic plain retention.ms=604800000":         "",
+	} {
+		_, stdout, stderr := u.execute(words(line + " --dry-run")...)
+		if !strings.Contains(stdout, want) || strings.Count(stdout, "Warning") != min(1, len(want)) || stdout == "" {
+			t.Errorf("%s does not preview %q:\n%s%s", line, want, stdout, stderr)
+		}
+	}
 }

@@ -2,31 +2,22 @@ package backend
 
 import (
 	"log/slog"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/coordinator/group/assign"
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
-	"kserver/cluster/replica"
 	"kserver/protocol"
 )
 
 // Shares connects the group coordinator to the share coordinator, and both to the partitions of the
 // cluster. It implements group.ShareStates.
 type Shares struct {
-	NodeID int32
-	// Image returns the metadata that requests see. Latest also has the changes not published yet.
-	Image, Latest func() *metadata.MetadataImage
-	Replicas      *replica.Manager
-	States        *state.Client
-	Peers         peer.Client
-	// Nodes returns the address of a broker, and Timeout limits a request to it.
-	Nodes   func(id int32) (peer.Node, bool)
-	Timeout time.Duration
+	*Leaders
+	// Latest is Image with the changes that are not published yet.
+	Latest func() *metadata.MetadataImage
+	States *state.Client
 	// Do schedules a function that may block. bytes is the memory that it is expected to use.
 	Do     func(bytes int64, run func())
 	Logger *slog.Logger
@@ -55,49 +46,12 @@ func (s *Shares) Read(id string, p assign.Partition, done func(group.ShareProgre
 			done(progress, err)
 			return
 		}
-		s.endOffset(p, func(end int64) {
-			progress.End = end
+		s.listOffsets(protocol.LatestTimestamp, assign.Partitions{p}, func(ends map[assign.Partition]int64) {
+			if end, ok := ends[p]; ok {
+				progress.End = end
+			}
 			done(progress, nil)
 		})
-	})
-}
-
-// endOffset gets the high watermark of a partition from its leader. done receives -1 on failure.
-func (s *Shares) endOffset(p assign.Partition, done func(int64)) {
-	t, ok := s.Image().TopicByID(p.Topic)
-	if !ok || int(p.Index) >= len(t.Partitions) {
-		done(-1)
-		return
-	}
-	leader := t.Partitions[p.Index].Leader
-	if leader == s.NodeID {
-		if here, err := s.Replicas.Partition(t.Name, p.Index); err == nil && here.Loaded() {
-			done(here.HighWatermark())
-			return
-		}
-	}
-	node, ok := s.Nodes(leader)
-	if !ok {
-		done(-1)
-		return
-	}
-	one := kmsg.NewListOffsetsRequestTopicPartition()
-	one.Partition, one.Timestamp = p.Index, protocol.LatestTimestamp
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, -1
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{one}}}
-	s.Peers.Send(node, "share-end", req, s.Timeout, func(resp kmsg.Response, err error) {
-		end := int64(-1)
-		if err == nil {
-			for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
-				for _, p := range t.Partitions {
-					if p.ErrorCode == 0 {
-						end = p.Offset
-					}
-				}
-			}
-		}
-		done(end)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/coordinator"
+	"kserver/cluster/coordinator/group/assign"
 	"kserver/cluster/coordinator/group/streams"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
@@ -64,6 +65,12 @@ type Config struct {
 	// OffsetsRetention returns offsets.retention.minutes: at least 1 minute,
 	// default 10080 minutes.
 	OffsetsRetention func() time.Duration
+	// KeepsUsableOffsets reports whether that key is not set, so that offsets stay while they can be used; see offset_keep.go.
+	// By default they do not.
+	KeepsUsableOffsets func() bool
+	// LogStarts finds the log start offsets of partitions, and leaves out those that it cannot get. It calls done once, possibly
+	// before it returns. Required with KeepsUsableOffsets.
+	LogStarts func(partitions assign.Partitions, done func(map[assign.Partition]int64))
 	// OffsetsRetentionCheckInterval is offsets.retention.check.interval.ms: at
 	// least 1 ms, default 600000.
 	OffsetsRetentionCheckInterval time.Duration
@@ -178,6 +185,9 @@ func (c *Config) EnsureDefaults() {
 	}
 	if c.OffsetsRetention == nil {
 		c.OffsetsRetention = func() time.Duration { return DefaultOffsetsRetention }
+	}
+	if c.KeepsUsableOffsets == nil {
+		c.KeepsUsableOffsets = func() bool { return false }
 	}
 	if c.Clock == nil {
 		c.Clock = clock.System

@@ -34,6 +34,8 @@ type Coordinator struct {
 	runtime    *coordinator.Runtime
 	metrics    Metrics
 	partitions atomic.Int32 // of __consumer_offsets
+	// droppingOldest is set while dropOldest runs.
+	droppingOldest atomic.Bool
 }
 
 // New returns a coordinator that owns no partitions yet; see Load.
@@ -56,13 +58,19 @@ func New(cfg Config) (*Coordinator, error) {
 		MaxWaiting:   cfg.MaxWaiting,
 		Loaders:      cfg.Loaders,
 		Background:   cfg.Background,
-		NewState:     func(p int32) coordinator.State { return newShard(p, &c.cfg, &c.metrics) },
+		NewState:     c.newState,
 	})
 	if err != nil {
 		return nil, err
 	}
 	c.runtime = runtime
 	return c, nil
+}
+
+func (c *Coordinator) newState(partition int32) coordinator.State {
+	s := newShard(partition, &c.cfg, &c.metrics)
+	s.reviewKept = c.reviewKept
+	return s
 }
 
 // SetPartitions sets the actual partition count of __consumer_offsets, which overrides the

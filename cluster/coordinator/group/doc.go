@@ -76,6 +76,8 @@
 //     the request, not by a timer.
 //   - Offsets of a deleted topic are not returned for a new topic of the same name, even if the
 //     coordinator missed the deletion.
+//   - A group that was reading a topic gets the offset 0 in its new partitions (offset_start.go), and unless
+//     offsets.retention.minutes is set, an offset stays while it can be used (offset_keep.go). Both hold for all groups with offsets.
 //   - A rejoining member that is rejected because of group.max.size does not delay the join phase.
 //   - Join order breaks ties between protocol votes and orders the member list. Kafka uses hash order.
 //

@@ -8,7 +8,7 @@ import (
 
 // The memory that an idle group, a topic of a group, and an offset take besides their strings, in bytes. Members are not counted:
 // they end with their sessions.
-const groupBytes, topicBytes, offsetBytes = 1200, 250, 110
+const groupBytes, topicBytes, offsetBytes = 1200, 250, 125
 
 // charge adds to the memory of the shard, which counts towards the limit only between Loaded and Unloaded.
 func (s *shard) charge(bytes int) {
@@ -39,6 +39,7 @@ func (s *shard) removeGroup(id string) {
 		s.charge(-groupCost(id))
 	}
 	delete(s.groups, id)
+	delete(s.unstarted, id)
 }
 
 // admitGroup fails if there is no memory for a new group. Groups that are loaded from the log are never refused.

@@ -41,7 +41,7 @@ func (c *Coordinator) NoteAbsence(a Absence, done func(protocol.ErrorCode)) {
 func (s *shard) noteAbsence(ev *coordinator.Event, a Absence) error {
 	changed := map[offsetKey]*committedOffset{}
 	for p, o := range s.offsets[a.Group][a.Topic] {
-		if !o.copied || o.absentMs > s.cfg.OffsetsRetention().Milliseconds() {
+		if !o.copied || s.goneAtSource(o) {
 			continue
 		}
 		absent := *o
@@ -51,4 +51,9 @@ func (s *shard) noteAbsence(ev *coordinator.Event, a Absence) error {
 		changed[offsetKey{a.Topic, p}] = &absent
 	}
 	return s.storeCopies(ev, a.Group, changed)
+}
+
+// goneAtSource reports whether o is a copy that the source has lacked for the whole retention time.
+func (s *shard) goneAtSource(o *committedOffset) bool {
+	return o.copied && o.absentMs > s.cfg.OffsetsRetention().Milliseconds()
 }

@@ -22,9 +22,12 @@ const (
 type commitItem struct {
 	topic   string
 	topicID [16]byte
+	count   int32 // of the topic's partitions
 	from    *kmsg.OffsetCommitRequestTopicPartition
 	code    *int16
 }
+
+func (it *commitItem) topicInfo() TopicInfo { return TopicInfo{it.topic, it.topicID, it.count} }
 
 // commitResponse builds the response in the request's order, and returns an item for each partition
 // that exists. Unknown partitions already have their error set.
@@ -50,7 +53,7 @@ func (c *Coordinator) commitResponse(req *kmsg.OffsetCommitRequest) (*kmsg.Offse
 				// The group still validates this partition, so that a fencing error takes precedence.
 				fallthrough
 			default:
-				items = append(items, commitItem{topic: info.Name, topicID: info.ID, from: p, code: &result.ErrorCode})
+				items = append(items, commitItem{topic: info.Name, topicID: info.ID, count: info.Partitions, from: p, code: &result.ErrorCode})
 			}
 		}
 	}
@@ -92,7 +95,7 @@ func (s *shard) commitOffsets(ev *coordinator.Event, req *kmsg.OffsetCommitReque
 		expireMs = nowMs + req.RetentionTimeMillis
 	}
 	refuseTooMany(ev, req.Group, items)
-	records := make([]coordinator.Record, 0, len(items))
+	records, added := make([]coordinator.Record, 0, len(items)), newPartitions{s: s, id: req.Group}
 	for _, it := range items {
 		if *it.code != 0 {
 			continue
@@ -108,6 +111,7 @@ func (s *shard) commitOffsets(ev *coordinator.Event, req *kmsg.OffsetCommitReque
 			commitMs:    commitMs,
 			expireMs:    expireMs,
 			topicID:     it.topicID,
+			accounted:   added.first(it.topicInfo()),
 		}))
 	}
 	if len(records) == 0 {

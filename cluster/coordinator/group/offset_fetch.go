@@ -25,6 +25,7 @@ const noOffset = -1
 type fetchTopic struct {
 	name       string
 	id         [16]byte // zero: not known
+	count      int32    // of its partitions
 	partitions []int32
 	code       protocol.ErrorCode // if set, the error for all partitions of the topic
 }
@@ -38,6 +39,7 @@ func (s *shard) fetchOffsets(group string, topics []fetchTopic, requireStable bo
 		topics = s.allTopics(committed)
 	}
 	out := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(topics))
+	added := newPartitions{s: s, id: group}
 	for i := range topics {
 		t := &topics[i]
 		rt := kmsg.OffsetFetchResponseGroupTopic{
@@ -50,6 +52,9 @@ func (s *shard) fetchOffsets(group string, topics []fetchTopic, requireStable bo
 			o := cut.apply(p, committed.get(t.name, p))
 			if o != nil && o.isOfOther(t.id) {
 				o = nil
+			}
+			if o == nil && !all && added.has(TopicInfo{t.name, t.id, t.count}, p) {
+				o = &committedOffset{leaderEpoch: -1}
 			}
 			switch {
 			case t.code != protocol.None:
@@ -126,7 +131,7 @@ func (c *Coordinator) fetchTopics(version int16, g *kmsg.OffsetFetchRequestGroup
 	for i := range g.Topics {
 		t := &g.Topics[i]
 		info, code := c.resolve(version >= fetchTopicIDs, t.Topic, t.TopicID)
-		ft := fetchTopic{name: t.Topic, id: info.ID, partitions: t.Partitions}
+		ft := fetchTopic{name: t.Topic, id: info.ID, count: info.Partitions, partitions: t.Partitions}
 		if version >= fetchTopicIDs { // a topic requested by name need not exist
 			ft.name, ft.id, ft.code = info.Name, t.TopicID, code
 		}

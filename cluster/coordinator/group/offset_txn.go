@@ -156,9 +156,10 @@ func (c *Coordinator) txnCommitResponse(req *kmsg.TxnOffsetCommitRequest) (*kmsg
 			if c.metadataTooLarge(deref(p.Metadata)) {
 				result.ErrorCode = int16(protocol.OffsetMetadataTooLarge)
 			}
-			items = append(items, commitItem{topic: info.Name, topicID: info.ID, code: &result.ErrorCode, from: &kmsg.OffsetCommitRequestTopicPartition{
+			from := &kmsg.OffsetCommitRequestTopicPartition{
 				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
-			}})
+			}
+			items = append(items, commitItem{topic: info.Name, topicID: info.ID, count: info.Partitions, from: from, code: &result.ErrorCode})
 		}
 	}
 	return resp, items
@@ -168,14 +169,14 @@ func (c *Coordinator) txnCommitResponse(req *kmsg.TxnOffsetCommitRequest) (*kmsg
 func (s *shard) commitTxnOffsets(ev *coordinator.Event, req *kmsg.TxnOffsetCommitRequest, items []commitItem) {
 	s.checkTxnItems(ev, req, items)
 	refuseTooMany(ev, req.Group, items)
-	records := make([]coordinator.Record, 0, len(items))
+	records, added := make([]coordinator.Record, 0, len(items)), newPartitions{s: s, id: req.Group}
 	for _, it := range items {
 		if *it.code != 0 {
 			continue
 		}
 		records = append(records, offsetRecord(req.Group, it.topic, it.from.Partition, &committedOffset{
 			offset: it.from.Offset, leaderEpoch: it.from.LeaderEpoch, metadata: deref(it.from.Metadata),
-			commitMs: ev.NowMs(), expireMs: noTimestamp, topicID: it.topicID,
+			commitMs: ev.NowMs(), expireMs: noTimestamp, topicID: it.topicID, accounted: added.first(it.topicInfo()),
 		}))
 	}
 	if len(records) == 0 {

@@ -27,6 +27,7 @@ type committedOffset struct {
 	topicID     [16]byte // zero if unknown, as in records from before Kafka 4.1
 	logOffset   int64    // offset of the commit's record
 	absentMs    int64    // of a copy: how long the source is known to have lacked it; see offset_absent.go
+	accounted   int32    // how many of the topic's partitions are not new to the group, or 0 if unknown; see offset_start.go
 }
 
 // expired reports whether the offset has expired: at its own expiry time if it has one, or else at
@@ -147,6 +148,7 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 		expireMs:    noTimestamp,
 		topicID:     value.TopicID,
 		logOffset:   r.Offset,
+		accounted:   accountedIn(&value),
 	}
 	if o.copied = value.LeaderEpoch == copiedEpoch; value.Version >= 3 && !o.copied {
 		o.leaderEpoch = value.LeaderEpoch

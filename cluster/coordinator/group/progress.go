@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator"
-	"kserver/protocol"
 )
 
 // These methods read the state in memory for the metrics. Unlike requests, they copy nothing and wait for no write. Their
@@ -20,7 +19,7 @@ func (c *Coordinator) EachGroup(f func(g kmsg.ListGroupsResponseGroup, commitMs 
 			for id, g := range s.groups {
 				f(g.listed(), s.commitMs[id])
 			}
-		}, func(protocol.ErrorCode) {})
+		}, ignoreRefusal)
 	}
 }
 
@@ -35,27 +34,35 @@ type Progress struct {
 }
 
 // EachOffset passes the committed offsets of a group to f, by topic and partition, and reports whether this broker has the group.
+// It leaves out the offsets that are only kept in case their group returns, and a group that has nothing else.
 func (c *Coordinator) EachOffset(id string, f func(Progress)) (found bool) {
-	c.resume(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
+	c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 		g := s.groups[id]
-		if found = g != nil; !found {
+		if g == nil {
 			return
 		}
+		found = !g.isEmpty() || len(s.offsets[id]) == 0
+		nowMs, retention, keeps := ev.ReachedMs(), s.cfg.OffsetsRetention(), s.cfg.KeepsUsableOffsets()
 		for _, topic := range slices.Sorted(maps.Keys(s.offsets[id])) {
 			offsets, subscribed := s.offsets[id][topic], g.size() > 0 && g.subscribes(topic)
 			info, _ := s.cfg.Topics.TopicByName(topic)
-			cut := s.cutter(topic)
+			cut, unusedSince := s.cutter(topic), s.unusedSince(g, topic)
 			for p, left := int32(0), len(offsets); p < info.Partitions && left > 0; p++ {
 				o := cut.apply(p, offsets[p])
 				if o == nil {
 					continue
 				}
-				if left--; o.offset >= 0 && !o.isOfOther(info.ID) {
+				left--
+				if ms, unused := unusedSince(o); keeps && unused && o.expired(nowMs, ms, retention) {
+					continue
+				}
+				found = true
+				if o.offset >= 0 && !o.isOfOther(info.ID) {
 					f(Progress{topic, p, o.offset, o.commitMs, subscribed})
 				}
 			}
 		}
-	}, func(protocol.ErrorCode) {})
+	}, ignoreRefusal)
 	return found
 }
 
@@ -63,6 +70,6 @@ func (c *Coordinator) EachOffset(id string, f func(Progress)) (found bool) {
 func (c *Coordinator) Subscribes(id, topic string) (yes bool) {
 	c.resume(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
 		yes = s.groups[id] != nil && s.groups[id].subscribes(topic)
-	}, func(protocol.ErrorCode) {})
+	}, ignoreRefusal)
 	return yes
 }

@@ -64,6 +64,9 @@ func offsetRecord(group, topic string, partition int32, o *committedOffset) coor
 	if o.absentMs > 0 {
 		value.UnknownTags.Set(protocol.TagAbsence, binary.BigEndian.AppendUint64(nil, uint64(o.absentMs)))
 	}
+	if o.accounted > 0 {
+		value.UnknownTags.Set(protocol.TagAccounted, binary.BigEndian.AppendUint32(nil, uint32(o.accounted)))
+	}
 	if o.expireMs != noTimestamp {
 		value.Version = offsetValueExpiring
 		value.ExpireTimestamp = o.expireMs
@@ -76,6 +79,14 @@ func offsetRecord(group, topic string, partition int32, o *committedOffset) coor
 func absenceIn(value *kmsg.OffsetCommitValue) int64 {
 	if b, _ := protocol.Tag(&value.UnknownTags, protocol.TagAbsence); len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b))
+	}
+	return 0
+}
+
+// accountedIn returns committedOffset.accounted.
+func accountedIn(value *kmsg.OffsetCommitValue) int32 {
+	if b, _ := protocol.Tag(&value.UnknownTags, protocol.TagAccounted); len(b) == 4 {
+		return max(0, int32(binary.BigEndian.Uint32(b)))
 	}
 	return 0
 }

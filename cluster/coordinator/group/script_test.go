@@ -18,6 +18,7 @@ import (
 
 	"kserver/cluster/coordinator/coordinatortest"
 	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/group/assign"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -44,7 +45,8 @@ import (
 //	advance 3s · pause 3s (the process is frozen) · hold · release · lose CODE · refuse [CODE] · maxbytes N
 //	restart (checks that replay rebuilds what was there) · unload · dump
 //	txn producer=1 group=g topics=(t-0:5) ; marker producer=1 commit|abort
-//	delete-topic t ; create-topic t [n]
+//	delete-topic t ; create-topic t [n] ; add-partitions t count=6 [unseen]
+//	log-start t-0 offset=5 ; progress g (what the metrics see)
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -65,6 +67,7 @@ type script struct {
 	coordinator    *group.Coordinator
 	epoch          int32
 	txnCoordinator txnCoordinator
+	logStarts      map[assign.Partition]int64
 
 	mu  sync.Mutex
 	out strings.Builder
@@ -83,6 +86,8 @@ func newScript(t *testing.T) *script {
 	s.cfg.Storage, s.cfg.Topics, s.cfg.Timer, s.cfg.Clock = s.storage, s.topics, s.time, s.time
 	s.cfg.NewID = func() string { ids++; return strconv.Itoa(ids) }
 	s.cfg.AddToTxn = s.addToTxn
+	s.logStarts = map[assign.Partition]int64{}
+	s.cfg.LogStarts = func(_ assign.Partitions, done func(map[assign.Partition]int64)) { done(s.logStarts) }
 	s.start()
 	return s
 }
@@ -184,6 +189,15 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.marker(a)
 	case "create-topic":
 		s.topics.create(a.name(), 4)
+	case "add-partitions":
+		s.addPartitions(a)
+	case "log-start":
+		topic, p := splitPartition(t, a.name())
+		info, _ := s.topics.TopicByName(topic)
+		s.logStarts[assign.Partition{Topic: info.ID, Index: p}] = a.int("offset", 0)
+	case "progress":
+		found := s.coordinator.EachOffset(a.name(), func(p group.Progress) { s.printf("%s-%d %d", p.Topic, p.Partition, p.Offset) })
+		s.printf("found: %v", found)
 	case "delete-topic":
 		s.coordinator.TopicsDeleted([]group.TopicInfo{s.topics.remove(a.name())})
 	default:
@@ -213,9 +227,22 @@ func (s *script) configure(a args) {
 	if v := a.int("metadata", -1); v >= 0 {
 		s.cfg.OffsetMetadataMaxBytes = int(v)
 	}
+	keeps := a.d.HasArg("keep")
+	s.cfg.KeepsUsableOffsets = func() bool { return keeps }
 	mirrors := map[string]group.Mirroring{a.str("mirror", ""): {UntilMs: math.MaxInt64}}
 	s.cfg.Mirroring = func(topic string) group.Mirroring { return mirrors[topic] }
 	s.start()
+}
+
+// addPartitions lets a topic grow. As on a broker, the coordinator hears of that before requests see it.
+func (s *script) addPartitions(a args) {
+	topic, _ := s.topics.TopicByName(a.name())
+	from := topic.Partitions
+	topic.Partitions = int32(a.int("count", 0))
+	if !a.d.HasArg("unseen") {
+		s.coordinator.PartitionsAdded(topic, from)
+	}
+	s.topics.grow(topic.Name, topic.Partitions)
 }
 
 // restart loads the log into a new coordinator and compares it with the old.

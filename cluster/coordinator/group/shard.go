@@ -28,6 +28,10 @@ type shard struct {
 	offsets  map[string]topicOffsets // by group
 	commitMs map[string]int64        // the time of each group's last commit
 	pending  pendingOffsets
+	// unstarted holds the first new partition, by group and topic, until the group's offsets there are stored; see offset_start.go.
+	unstarted map[string]map[string]int32
+	// reviewKept is Coordinator.reviewKept.
+	reviewKept func(*keptOffsets)
 	// verifications holds the producers with in-flight requests to their transaction coordinator, by
 	// producer id.
 	verifications map[int64]*pendingVerification
@@ -47,6 +51,7 @@ func newShard(partition int32, cfg *Config, metrics *Metrics) *shard {
 		offsets:   make(map[string]topicOffsets),
 		commitMs:  make(map[string]int64),
 		pending:   newPendingOffsets(),
+		unstarted: make(map[string]map[string]int32),
 	}
 }
 
@@ -196,6 +201,7 @@ func (s *shard) Loaded(ev *coordinator.Event) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
+		s.startAfterLoad(ev, id)
 		s.groups[id].loaded(ev, s)
 	}
 	s.scheduleExpiry(ev)
