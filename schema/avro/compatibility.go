@@ -104,21 +104,6 @@ func promotes(from, to string) bool {
 	return from == "string" && to == "bytes" || from == "bytes" && to == "string"
 }
 
-// keepsMeaning reports whether a value of w means the same to a reader of r. A logical type cannot be added or removed either: the
-// unit of a plain number is unknown, and a detour through one would allow any change.
-func keepsMeaning(r, w *node) bool {
-	fits := r.precision == 0 || r.precision >= w.precision
-	return r.meaning() == w.meaning() && r.scale == w.scale && fits
-}
-
-// meaning returns the logical type, unless it leaves the values as they are.
-func (n *node) meaning() string {
-	if n.logical == "uuid" {
-		return ""
-	}
-	return n.logical
-}
-
 // misreadingBranch returns the position of the branch of r that gets the values of w, if that changes their meaning, or else -1.
 // A reader prefers the same type to one that only matches, and ignores logical types in that choice.
 func (c *resolver) misreadingBranch(r, w *node) int {
@@ -148,11 +133,11 @@ func (c *resolver) readsContent(r, w *node) bool {
 	case r.kind == "enum":
 		return len(c.missingSymbols(r, w)) == 0
 	case r.elements != nil:
-		return c.reads(r.elements, w.elements)
+		return c.reads(c.elementsOf(r), c.elementsOf(w))
 	}
 	for _, f := range r.fields {
 		sources := c.sources(f, w)
-		if len(sources) > 1 || len(sources) == 0 && f.fallback == "" || len(sources) == 1 && !c.reads(f.node, sources[0].node) {
+		if len(sources) > 1 || len(sources) == 0 && f.fallback == "" || len(sources) == 1 && !c.reads(c.typeOf(&f), c.typeOf(sources[0])) {
 			return false
 		}
 	}

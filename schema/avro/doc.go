@@ -16,5 +16,6 @@
 //   - {"type":"Name"} and ".Name" refer to a named type, as in earlier versions. Namespaces may have any characters.
 //   - The stored text keeps the dot of an alias without a namespace, which Java loses.
 //   - A verdict on recursive types never relies on an assumption that turned out to be false.
+//   - A value must keep its meaning, which Java ignores; see meaning.go.
 //   - Names, nesting and the work of a comparison are limited.
 package avro

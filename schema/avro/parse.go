@@ -175,6 +175,7 @@ func annotate(o value, attributes []string) (a annotation) {
 			a.properties = append(a.properties, property{m.key, m.raw})
 		}
 	}
+	a.stated = stated(o)
 	return a
 }
 
@@ -338,27 +339,36 @@ func digits(v value) int {
 // specification requires.
 func (n *node) setLogical(o value) {
 	logical := o.get("logicalType").text()
-	switch logical + " " + n.kind {
-	case "decimal bytes", "decimal fixed":
+	if !n.takes(logical) {
+		return
+	}
+	if logical == "decimal" {
 		n.precision, n.scale = digits(o.get("precision")), digits(o.get("scale"))
 		if n.scale > maxScale {
 			return
 		} else if n.scale > n.precision { // readers then ignore the logical type
 			n.precision = 0
 		}
-	case "duration fixed":
-		if n.size != 12 {
-			return
-		}
-	case "uuid fixed":
-		if n.size != 16 {
-			return
-		}
-	case "uuid string", "date int", "time-millis int", "time-micros long", "timestamp-millis long", "timestamp-micros long",
-		"timestamp-nanos long", "local-timestamp-millis long", "local-timestamp-micros long", "local-timestamp-nanos long",
-		"big-decimal bytes":
-	default:
-		return
 	}
 	n.logical = logical
+}
+
+// takes reports whether the specification defines a logical type for the type.
+func (n *node) takes(logical string) bool {
+	switch logical {
+	case "decimal":
+		return n.kind == "bytes" || n.kind == "fixed"
+	case "big-decimal":
+		return n.kind == "bytes"
+	case "duration":
+		return n.size == 12
+	case "uuid":
+		return n.kind == "string" || n.size == 16
+	case "date", "time-millis":
+		return n.kind == "int"
+	case "time-micros", "timestamp-millis", "timestamp-micros", "timestamp-nanos",
+		"local-timestamp-millis", "local-timestamp-micros", "local-timestamp-nanos":
+		return n.kind == "long"
+	}
+	return false
 }

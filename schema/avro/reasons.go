@@ -43,24 +43,24 @@ func (e *explainer) explain(r, w *node, below ...string) {
 	case r.kind == "union":
 		e.union(r, w)
 	case e.matches(r, w) && !keepsMeaning(r, w):
-		e.add(format.LogicalTypeMismatch, "logicalType", "%s in the %s schema would misread %s in the %s schema: add a new field instead",
-			describeLogical(r), format.Reader, describeLogical(w), format.Writer)
+		e.add(format.LogicalTypeMismatch, "logicalType", "%s in the %s schema would misread %s in the %s schema: add a new field instead, "+
+			"or set the compatibility level of the subject to NONE", describeLogical(r), format.Reader, describeLogical(w), format.Writer)
 	case r.kind != w.kind:
 		e.add("TYPE_MISMATCH", "", "the type %s in the %s schema cannot read the type %s in the %s schema", r, format.Reader, w,
 			format.Writer)
 	case r.elements != nil:
-		e.explain(r.elements, w.elements, elementsAttribute(r.kind))
+		e.explain(e.elementsOf(r), e.elementsOf(w), elementsAttribute(r.kind))
 	default:
 		e.named(r, w)
 	}
 }
 
 func describeLogical(n *node) string {
-	switch {
-	case n.precision > 0 || n.scale > 0:
-		return fmt.Sprintf("a decimal with the precision %d and the scale %d", n.precision, n.scale)
-	case n.logical != "":
-		return "the logical type " + n.logical
+	switch m := n.meaning(); {
+	case m.logical == "decimal":
+		return fmt.Sprintf("a decimal with the precision %d and the scale %d", m.precision, m.scale)
+	case m.logical != "":
+		return "the logical type " + m.logical
 	}
 	return "the plain type " + n.String()
 }
@@ -113,7 +113,7 @@ func (e *explainer) field(r, w *node, f field, position string) {
 			f.name, format.Reader, sources[0].name, sources[1].name, format.Writer)
 	case len(sources) == 1:
 		first := len(e.reasons)
-		e.explain(f.node, sources[0].node, "fields", position, "type")
+		e.explain(e.typeOf(&f), e.typeOf(sources[0]), "fields", position, "type")
 		for i := first; i < len(e.reasons); i++ { // positions alone are hard to read: name the innermost field
 			if reason := &e.reasons[i]; !strings.HasPrefix(reason.Text, "the field ") && !strings.HasPrefix(reason.Text, "in the field ") {
 				reason.Text = fmt.Sprintf("in the field %.200q of the %s, %s", f.name, r, reason.Text)

@@ -61,6 +61,7 @@ type field struct {
 type annotation struct {
 	doc        *string
 	properties []property
+	stated     meaning // what the properties say about the values
 }
 
 // property is an attribute that the specification does not reserve. raw is JSON.
