@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
@@ -35,6 +36,9 @@ const (
 var builtins string
 
 func builtin(path string) (text string, ok bool) {
+	if path == validatePath {
+		return validateFile(), true
+	}
 	if path == "confluent/types/decimal.proto" { // its name in some of Confluent's clients
 		path = "confluent/type/decimal.proto"
 	}
@@ -42,6 +46,14 @@ func builtin(path string) (text string, ok bool) {
 	text, _, _ = strings.Cut(text, "\n-- ")
 	return text, ok && !strings.Contains(path, "\n")
 }
+
+// goFeatures holds the only custom option that the library must understand in a descriptor. Its default is all that are linked
+// into the program, but a schema may give their numbers to options of its own.
+var goFeatures = sync.OnceValue(func() *protoregistry.Types {
+	types := new(protoregistry.Types)
+	_ = types.RegisterExtension(gofeaturespb.E_Go) // only a second one could conflict
+	return types
+})
 
 // compiler compiles one schema and the files that it imports.
 type compiler struct {
@@ -219,7 +231,7 @@ func (c *compiler) decode(path, text string) (parser.Result, error) {
 
 func (c *compiler) decodeDescriptor(path string, b []byte) (parser.Result, error) {
 	file := new(descriptorpb.FileDescriptorProto)
-	if err := (proto.UnmarshalOptions{RecursionLimit: format.MaxDepth}).Unmarshal(b, file); err != nil {
+	if err := (proto.UnmarshalOptions{Resolver: goFeatures(), RecursionLimit: format.MaxDepth}).Unmarshal(b, file); err != nil {
 		return nil, fmt.Errorf("neither .proto text nor a FileDescriptorProto in base64: %s", libraryText(err))
 	}
 	if file.GetSyntax() == "editions" && file.GetEdition() != descriptorpb.Edition_EDITION_2023 {
@@ -344,7 +356,7 @@ func (c *compiler) register(file *descriptorpb.FileDescriptorProto) (protoreflec
 		return nil, err
 	}
 	file = new(descriptorpb.FileDescriptorProto)
-	if err := proto.Unmarshal(b, file); err != nil {
+	if err := (proto.UnmarshalOptions{Resolver: goFeatures()}).Unmarshal(b, file); err != nil {
 		return nil, err
 	}
 	fillPlaceholders(file)

@@ -6,8 +6,8 @@
 //	text or base64 -> decode -> check limits -> link -> descriptor -> print -> Text, Normalized
 //
 // The parser and the linker of protocompile are called directly. Its Compiler would start goroutines, and
-// load all the standard imports when the program starts. Imports come from the dependencies or from
-// builtin.txt, never from a file.
+// load all the standard imports when the program starts. Imports come from the dependencies,
+// builtin.txt or validate.go, never from a file.
 //
 // # Message indexes
 //
