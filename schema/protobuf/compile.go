@@ -47,8 +47,8 @@ func builtin(path string) (text string, ok bool) {
 	return text, ok && !strings.Contains(path, "\n")
 }
 
-// goFeatures holds the only custom option that the library must understand in a descriptor. Its default is all that are linked
-// into the program, but a schema may give their numbers to options of its own.
+// goFeatures holds the only custom option that the library must understand in a descriptor. By default, it would decode all
+// options that are linked into the program, whose numbers a schema may have given to its own.
 var goFeatures = sync.OnceValue(func() *protoregistry.Types {
 	types := new(protoregistry.Types)
 	_ = types.RegisterExtension(gofeaturespb.E_Go) // only a second one could conflict
