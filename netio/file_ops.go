@@ -42,9 +42,13 @@ func (l *Loop) serveFileUsers() {
 }
 
 // Submit starts a write of data at a position, or an fdatasync if data is nil. Both file and data must stay until done is called. That
-// may be on any goroutine, and done must not block. If ran is false, the kernel has refused the operation or written only a part, and the
-// caller must do it in another way. Otherwise err is the disk's answer.
+// may be on any goroutine, and done must not block. If ran is false, the file has no descriptor, or the kernel has refused the operation
+// or written only a part, and the caller must do it in another way. Otherwise err is the disk's answer.
 func (l *Loop) Submit(file interface{ Fd() int }, data []byte, position int64, done func(ran bool, err error)) {
+	if file.Fd() < 0 {
+		done(false, nil)
+		return
+	}
 	l.drv.submit(fileOp{file.Fd(), data, position, done})
 }
 

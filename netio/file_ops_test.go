@@ -70,8 +70,8 @@ func TestLoopWritesAndSyncs(t *testing.T) {
 		if stored, _ := os.ReadFile(path); !bytes.Equal(stored, want) {
 			t.Errorf("the file does not match the result %+v", got)
 		}
-		if got := submit(t, l, -1, data, 0); got.ran && got.err == nil {
-			t.Error("a write to no file has succeeded")
+		if got := submit(t, l, -1, data, 0); got.ran || got.err != nil {
+			t.Errorf("a write without a descriptor is not left to the caller: %+v", got)
 		}
 	})
 }

@@ -66,9 +66,30 @@ func (osFS) Create(path string) (File, error) { return openOS(path, os.O_RDWR|os
 
 // CreateDurable bypasses the page cache if the file system allows it. With O_DIRECT and O_DSYNC,
 // overwriting allocated blocks takes one device request, followed by a flush unless the device
-// supports FUA.
+// supports FUA. Where that flag cannot be relied on, a sync follows each write.
 func (osFS) CreateDurable(path string) (File, error) {
-	const flags = os.O_RDWR | os.O_CREATE | os.O_TRUNC | unix.O_DSYNC
+	if obeysDsync(filepath.Dir(path)) {
+		return createDirect(path, unix.O_DSYNC)
+	}
+	f, err := createDirect(path, 0)
+	if err != nil {
+		return nil, err
+	}
+	return syncedFile{f}, nil
+}
+
+// obeysDsync reports whether a directory's file system is known to make every direct write with O_DSYNC durable, also an
+// asynchronous one. ext4 and XFS do that in iomap_dio_complete, or in dio_complete on old kernels. FUSE only passes the flag on
+// to its server, and overlayfs hides which file system it writes to.
+func obeysDsync(dir string) bool {
+	var st unix.Statfs_t
+	err := retry(func() error { return unix.Statfs(dir, &st) })
+	return err == nil && (st.Type == unix.EXT4_SUPER_MAGIC || st.Type == unix.XFS_SUPER_MAGIC)
+}
+
+// createDirect creates a file, with O_DIRECT if that works.
+func createDirect(path string, flags int) (File, error) {
+	flags |= os.O_RDWR | os.O_CREATE | os.O_TRUNC
 	f, err := openOS(path, flags|unix.O_DIRECT)
 	if err == nil {
 		_, err = f.WriteAt(BlockBuffer(BlockBytes), 0) // some file systems accept the open but reject the write

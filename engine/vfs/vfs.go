@@ -60,7 +60,8 @@ type FS interface {
 	Create(path string) (File, error)
 	// CreateDurable is Create for a file that is repeatedly overwritten in place. Each WriteAt is
 	// durable when it returns, without a Sync. Offsets, lengths and buffer addresses (see BlockBuffer)
-	// must be multiples of BlockBytes, so that writes can bypass the page cache.
+	// must be multiples of BlockBytes, so that writes can bypass the page cache. If the file has a
+	// descriptor, callers may write to it, and such a write is durable when it completes.
 	CreateDurable(path string) (File, error)
 	// Open opens an existing file for reading.
 	Open(path string) (File, error)
@@ -123,6 +124,9 @@ func (f syncedFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	return n, err
 }
+
+// Fd hides the descriptor, because a write to it would not be synced.
+func (syncedFile) Fd() int { return -1 }
 
 // ErrTooLarge is returned by ReadFile for a file that exceeds the limit.
 var ErrTooLarge = errors.New("file is larger than expected")

@@ -23,7 +23,7 @@ type helper struct {
 	called        bool // one of those is about to run; guarded by Committer.mu
 }
 
-// refusalRest is how long event loops get no round after the kernel has refused an operation. Some file systems refuse all.
+// refusalRest is how long event loops get no round after an operation was refused. On some file systems, all frames are.
 const refusalRest = time.Second
 
 // Ask has the committer's goroutine commit the queued work. It never blocks.
@@ -226,7 +226,7 @@ func (c *Committer) pause(r *round, mustWait bool) {
 	c.changed.Broadcast()
 	c.mu.Unlock()
 	if first {
-		c.dir.Logger.Info("the kernel has refused an event loop's write or sync: another thread does such commits", "dir", c.dir.Path)
+		c.dir.Logger.Info("an event loop could not submit a write or sync: another thread does such commits", "dir", c.dir.Path)
 	}
 }
 
