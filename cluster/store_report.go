@@ -65,7 +65,7 @@ func (n *Node) storeReport() *metadata.StoreReport {
 	}
 	r := new(*sampled)
 	r.ID, r.Generation, r.Writes = n.bucket.StoreID(), n.bucket.Generation(), n.bucket.Writes()
-	if err := n.bucket.Problem(); err != nil {
+	if err := n.bucket.Problem(); err != nil && !errors.Is(err, bucket.ErrWatching) {
 		r.Misplaced = errors.Is(err, bucket.ErrWrongStore) || errors.Is(err, bucket.ErrOtherCopy)
 		r.Problem = bucket.Summary(err)
 		if r.Misplaced {

@@ -72,6 +72,7 @@ type Bucket struct {
 	reported       int64  // writes at the last Report
 	watched        watch
 	caughtUp       time.Time // when the owner was last seen in a known timeline
+	displaced      time.Time // when the owner first lacked this broker's place
 
 	writes     atomic.Int64
 	identified atomic.Bool // the last look at the store's id has found the right one

@@ -45,7 +45,7 @@ func Advice(err error) string { return Causes[causeOf(err)].Advice }
 
 // Summary describes an error for users who may not see the store's address or responses.
 func Summary(err error) string {
-	if errors.Is(err, errWatching) || errors.Is(err, errLagging) {
+	if errors.Is(err, errLagging) {
 		return err.Error()
 	}
 	cause := Causes[causeOf(err)]

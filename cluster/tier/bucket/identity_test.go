@@ -131,7 +131,7 @@ func TestRestartAfterACrash(t *testing.T) {
 	w.established().Close()
 	w.elect(2)
 	b := w.start("A")
-	w.expectWrites(b, errWatching)
+	w.expectWrites(b, ErrWatching)
 	w.clock.Advance(Silence + retryInterval)
 	w.expectWrites(b, nil)
 }

@@ -99,7 +99,7 @@ func (b *Bucket) renew() time.Duration {
 	}
 	b.mu.Unlock()
 	switch {
-	case err == errWatching && before != err:
+	case err == ErrWatching && before != err:
 		b.cfg.Logger.Info("not writing to the object store yet: "+err.Error(), "for", Silence)
 	case err == nil && (before != nil || first):
 		b.cfg.Logger.Info("the object store is ready", "generation", generation)

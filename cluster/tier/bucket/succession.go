@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -14,16 +15,18 @@ import (
 const (
 	// Silence is long enough to see a heartbeat of a running cluster, whatever its clock says.
 	Silence = 2*HeartbeatInterval + 5*time.Second
+	// peerWait is how long another broker may need to watch the owner, and to write it.
+	peerWait = Silence + HeartbeatInterval
 	// MaxClockSkew is the age from which a heartbeat is trusted to be old.
 	MaxClockSkew = 24 * time.Hour
 	// maxPlaces keeps the owner below maxOwnerBytes.
 	maxPlaces = 100
 )
 
-var (
-	errWatching = errors.New("the node has restarted, and first makes sure that no other copy of the cluster writes")
-	errLagging  = errors.New("the metadata of this node is older than that of the last writer")
-)
+// ErrWatching is no fault. Within a minute, the node either writes, or fails with ErrOtherCopy.
+var ErrWatching = errors.New("the node has restarted, and first makes sure that no other copy of the cluster writes")
+
+var errLagging = errors.New("the metadata of this node is older than that of the last writer")
 
 // watch is what a node has seen of an owner that is still in an earlier timeline.
 type watch struct {
@@ -49,6 +52,10 @@ func (b *Bucket) checkSuccession(image *metadata.MetadataImage, owner Owner, ver
 		return nil
 	case len(owner.Places) > 0 && !slices.Contains(slices.Collect(maps.Values(owner.Places)), b.place()):
 		// The history cannot tell the clone of a stopped cluster from that cluster. A broker that has stayed in place must come first.
+		b.displaced = cmp.Or(b.displaced, now)
+		if b.hasNotedPeer(image, owner) && now.Sub(b.displaced) < peerWait {
+			return ErrWatching
+		}
 		return fmt.Errorf("%w: none of its brokers ran at %s. If the cluster has only moved, kserver restore claim loses nothing",
 			ErrOtherCopy, b.cfg.Place)
 	case timelines == 1 && b.cfg.StoppedCleanly && len(image.Brokers()) == 1:
@@ -63,9 +70,17 @@ func (b *Bucket) checkSuccession(image *metadata.MetadataImage, owner Owner, ver
 	case b.watched.changes > 1: // one write can be the last of a process that has died
 		return fmt.Errorf("%w: it has written while this node was running. If that was a node of this cluster, restart this one", ErrOtherCopy)
 	case now.Sub(b.watched.since) < Silence && now.Sub(owner.Heartbeat) < MaxClockSkew:
-		return errWatching
+		return ErrWatching
 	}
 	return nil
+}
+
+// hasNotedPeer reports whether the owner has the place of another broker of the cluster, which may have stayed there.
+func (b *Bucket) hasNotedPeer(image *metadata.MetadataImage, owner Owner) bool {
+	return slices.ContainsFunc(image.Brokers(), func(broker *metadata.Broker) bool {
+		_, noted := owner.Places[broker.ID]
+		return noted && broker.ID != b.cfg.NodeID
+	})
 }
 
 func (b *Bucket) place() uint32 { return crc32.ChecksumIEEE([]byte(b.cfg.Place)) }
