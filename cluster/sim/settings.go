@@ -103,9 +103,11 @@ func (m *machine) setIdentity(s *settings) {
 func (sh *shape) setCommon(s *settings) {
 	s.set(partitions, "num.partitions", "offsets.topic.num.partitions", "transaction.state.log.num.partitions",
 		"share.coordinator.state.topic.num.partitions")
-	s.set(sh.Replicas, "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
-		"share.coordinator.state.topic.replication.factor")
-	s.set(sh.MinISR, "min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr")
+	if sh.Replicas > 0 {
+		s.set(sh.Replicas, "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
+			"share.coordinator.state.topic.replication.factor")
+		s.set(sh.MinISR, "min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr")
+	}
 	s.set(sessionTimeout.Milliseconds(), "group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms",
 		"group.share.session.timeout.ms", "group.share.min.session.timeout.ms",
 		"group.streams.session.timeout.ms", "group.streams.min.session.timeout.ms")

@@ -32,7 +32,7 @@ type shape struct {
 	Grows bool
 	// Racks is the number of racks; with 0, brokers have none.
 	Racks int
-	// Replicas and MinISR are the defaults of all topics.
+	// Replicas and MinISR are the defaults of all topics. If Replicas is 0, neither is set.
 	Replicas, MinISR int
 	// Unsynced is the probability that a broker acknowledges records before it syncs them, like Kafka
 	// by default. It never applies to a dedicated controller.
