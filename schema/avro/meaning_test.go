@@ -16,7 +16,9 @@ func TestMeaningCountsWhereverItIsStated(t *testing.T) {
 	)
 	connect := func(name string) string { return `"connect.name":"org.apache.kafka.connect.data.` + name + `"` }
 	debezium := func(name string) string { return `"connect.name":"io.debezium.time.` + name + `"` }
-	scaled := func(scale string) string { return connect("Decimal") + `,"connect.parameters":{"scale":"` + scale + `"}` }
+	scaled := func(scale string) string {
+		return connect("Decimal") + `,"connect.parameters":{"scale":"` + scale + `"}`
+	}
 	type spelling struct{ kind, inType, onField string }
 	groups := [][]spelling{
 		{{"long", "", ""}, {"long", "", `"logicalType":"date"`}, {"long", `"connect.name":"shop.Id"`, ""}, {"long", "", cents}},

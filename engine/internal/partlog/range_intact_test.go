@@ -28,7 +28,8 @@ func TestConsumerGetsIntactBatchesAfterARestart(t *testing.T) {
 	must(t, l.Load())
 	for from, want := range wants {
 		for _, limit := range []int{1, 150, 1 << 20} {
-			if got, err := consumeUnchecked(t, m, l, int64(from), limit, copyInPieces); err != nil || len(got) == 0 || !bytes.Equal(got, want) {
+			got, err := consumeUnchecked(t, m, l, int64(from), limit, copyInPieces)
+			if err != nil || len(got) == 0 || !bytes.Equal(got, want) {
 				t.Errorf("from offset %d with the limit %d: %d of %d bytes, %v", from, limit, len(got), len(want), err)
 			}
 		}
