@@ -50,7 +50,8 @@ func (r logRead) checkGap(s, next *segment.Segment) error {
 }
 
 func gapError(s *segment.Segment, end int64, next *segment.Segment) error {
-	return fmt.Errorf("%w: %s ends at offset %d, but the next segment begins at %d", ErrCorrupt, s.Path(), end, next.Base)
+	return fmt.Errorf("%w: %s ends at offset %d, the next segment begins at %d, and no batch contains offset %[3]d",
+		ErrCorrupt, s.Path(), end, next.Base)
 }
 
 // checkGapsSoon looks for missing segments of a log that was just loaded, so that it is repaired before a reader finds them.
