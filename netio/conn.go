@@ -46,6 +46,7 @@ type Conn struct {
 	late   bool   // in loop.later
 	lateAt uint64 // the turn in which it was added to loop.later
 	ending bool   // Finish was called: close once all delivered requests are answered
+	silent bool   // CloseOutput was called
 	oneWay bool   // the latest request got no response
 	err    error  // the first reason to close
 
@@ -133,6 +134,17 @@ func (c *Conn) Finish(err error) {
 	c.loop.enqueue(c)
 }
 
+// CloseOutput asks the peer to close the connection: it ends the output once the requests so far have their responses. Later requests
+// are still delivered, and must get no response. The connection closes with err when the peer has closed it, or after 30 seconds.
+func (c *Conn) CloseOutput(err error) {
+	if c.state != connOpen || c.silent {
+		return
+	}
+	c.silent, c.err = true, cmp.Or(c.err, err)
+	c.armGrace()
+	c.loop.enqueue(c)
+}
+
 // work serves the connection for one turn. It sends output, delivers buffered frames, then decides
 // whether to keep reading and whether to close.
 func (c *Conn) work() {
@@ -180,6 +192,8 @@ func (c *Conn) settle() {
 		c.Finish(nil)
 	case c.loop.shuttingDown:
 		c.Finish(ErrShutDown)
+	case c.silent:
+		c.endOutput()
 	}
 }
 

@@ -31,6 +31,15 @@ func (c *Conn) end() {
 	c.checkAcknowledged(minAckCheck, 0, c.loop.now)
 }
 
+// endOutput tells the peer that no more output follows. It may be called again.
+func (c *Conn) endOutput() {
+	if c.tls != nil {
+		c.closeNotify()
+	} else if err := unix.Shutdown(c.fd, unix.SHUT_WR); err != nil && err != unix.ENOTCONN { // the peer has closed too, and input may be left
+		c.Close(err)
+	}
+}
+
 // checkAcknowledged closes the connection if no output can be lost, and otherwise checks again after wait.
 // The last check found unacked bytes, as it has since the given time. It discards the input, because a client
 // may not read before it has sent its request.

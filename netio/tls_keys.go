@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"cmp"
 	"time"
 )
 
@@ -71,10 +70,6 @@ func (c *Conn) checkKeys() {
 	case !c.oneWay, c.tls.wire.use.flooded():
 		c.Finish(err)
 	default:
-		c.err = cmp.Or(c.err, err)
-		c.armGrace()
-		if !c.inUse() {
-			c.closeNotify()
-		}
+		c.CloseOutput(err)
 	}
 }

@@ -79,6 +79,8 @@ type conn struct {
 	throttle throttle
 	login    *pendingLogin // nil after authentication, or if none is required
 	refused  error         // copy of Session.Announced for the loop, because a worker may be using the session
+	// dismissed means that the client's credential has ended; see dismiss.
+	dismissed bool
 }
 
 // noRequest is an invalid API key that means no request has arrived yet.
@@ -266,6 +268,10 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 	body, err := k.parse(api, frame)
 	if err != nil {
 		x.Close(err)
+		return
+	}
+	if k.dismissed && !isOneWay(&k.header, body) {
+		x.NoResponse()
 		return
 	}
 	h := k.header
