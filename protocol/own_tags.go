@@ -91,6 +91,9 @@ const (
 	// TagUnmoved, in a group of an OffsetFetch request, is empty, and asks for the same tag in each partition of the response. That is an
 	// int64: for how many milliseconds, at least, the group has had the offset.
 	TagUnmoved = 10_044
+	// TagSalt, in a DescribeUserScramCredentials request, is empty, and asks for the same tag in each credential of the response. That is
+	// the salt, which a SCRAM login reveals to everybody.
+	TagSalt = 10_077
 	// TagAbsence, in the stored value of a copied offset, is an int64: for how many milliseconds the link's source has lacked it.
 	TagAbsence = 10_095
 	// TagAccounted, in the stored value of an offset, is an int32: how many of the topic's partitions are not new to the group.

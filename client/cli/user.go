@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -18,13 +19,15 @@ import (
 	"golang.org/x/term"
 
 	"kserver/client"
+	"kserver/protocol"
+	"kserver/security/sasl"
 )
 
 const userHelp = `List, add and remove users who authenticate with a password (SASL/SCRAM). The cluster stores only
 hashes of the passwords. Clients must authenticate on listeners whose protocol in
 listener.security.protocol.map is SASL_PLAINTEXT or SASL_SSL.`
 
-// scramIterations is the SCRAM iteration count for new passwords.
+// scramIterations is the SCRAM iteration count for new users.
 const scramIterations = 8192
 
 // scramMechanisms lists the SCRAM mechanisms.
@@ -111,12 +114,13 @@ func newUserAddCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add USER",
 		Short: "Add a user, or change a user's password",
-		Long:  "Add a user, or change a user's password. The command asks for the password, or reads it from the first line of standard input.",
+		Long: `Add a user, or change a user's password. The command asks for the password, or reads it from the first line of standard input.
+A new password replaces the old one for every mechanism, and closes the user's connections. The same password changes nothing.`,
 		Example: `  kserver user add alice
   kserver user add alice < password-file`,
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", "read the password from the first line of this `file` instead of standard input")
-	cmd.Flags().StringVar(&only, "mechanism", "", "set the password for this `mechanism` only: scram-sha-256 or scram-sha-512")
+	cmd.Flags().StringVar(&only, "mechanism", "", "add only this `mechanism`: scram-sha-256 or scram-sha-512")
 	completeWith(cmd, "mechanism", "scram-sha-256", "scram-sha-512")
 	dryRun := dryRunFlag(cmd)
 	mechanisms := scramMechanisms
@@ -139,18 +143,21 @@ func newUserAddCommand(c *connection) *cobra.Command {
 			return err
 		}
 		warnOfNodeUsers(ctx, s, args, "any password but the one in their settings locks them out when they next connect")
+		slots, err := passwordSlots(ctx, s.cluster, args[0], mechanisms)
+		if err != nil {
+			return err
+		}
 		if *dryRun {
-			return s.out.showDryRun(planUserAdd(ctx, s.cluster, args[0], mechanisms))
+			return s.out.showDryRun(planUserAdd(ctx, s.cluster, args[0], slots))
 		}
 		password, err := readPassword(s, "password of "+args[0]+": ", file)
 		if err != nil {
 			return err
 		}
-		for i, m := range mechanisms { // a request may name each user only once
-			set := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: scramIterations, Password: password}
-			if err := alterUser(ctx, s.cluster, args[0], nil, []kadm.UpsertSCRAM{set}); err != nil {
+		for i, slot := range slots { // a request may name each user only once
+			if err := slot.set(ctx, s.cluster, args[0], password); err != nil {
 				if i > 0 {
-					s.out.note("warning: the password is set for %s, but perhaps not for %s: run the command again", mechanisms[i-1], m)
+					s.out.note("warning: the password is set for %s, but perhaps not for %s: run the command again", slots[i-1].mechanism, slot.mechanism)
 				}
 				return err
 			}
@@ -158,6 +165,60 @@ func newUserAddCommand(c *connection) *cobra.Command {
 		return showUserResults(s.out, []userResult{{args[0], "can log in"}})
 	})
 	return cmd
+}
+
+// passwordSlot says how a user's password is stored for one mechanism.
+type passwordSlot struct {
+	mechanism  kadm.ScramMechanism
+	salt       []byte
+	iterations int32
+	// oldIterations is 0 if the user has no password for the mechanism yet.
+	oldIterations int32
+}
+
+// passwordSlots returns the slots for the wanted mechanisms, and for those that the user has, because an old password would stay valid
+// there. A slot keeps its salt and iterations if the cluster tells them, so that the same password gives the same credential.
+func passwordSlots(ctx context.Context, cc *clusterClient, name string, wanted []kadm.ScramMechanism) (slots []passwordSlot, _ error) {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}}
+	req.UnknownTags.Set(protocol.TagSalt, []byte{})
+	resp, err := req.RequestWith(ctx, cc.cl)
+	if err != nil {
+		return nil, err
+	}
+	if err := brokerError("user "+name, resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return nil, err
+	}
+	stored := map[kadm.ScramMechanism]kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{}
+	for _, u := range resp.Results {
+		if u.ErrorCode != 0 && u.ErrorCode != kerr.ResourceNotFound.Code {
+			return nil, brokerError("user "+name, u.ErrorCode, u.ErrorMessage)
+		}
+		for _, info := range u.CredentialInfos {
+			stored[kadm.ScramMechanism(info.Mechanism)] = info
+		}
+	}
+	for _, m := range scramMechanisms {
+		info, exists := stored[m]
+		slot := passwordSlot{mechanism: m, salt: []byte(rand.Text()), iterations: scramIterations, oldIterations: info.Iterations}
+		if salt, _ := protocol.Tag(&info.UnknownTags, protocol.TagSalt); len(salt) > 0 {
+			slot.salt, slot.iterations = salt, info.Iterations
+		}
+		if exists || slices.Contains(wanted, m) {
+			slots = append(slots, slot)
+		}
+	}
+	return slots, nil
+}
+
+// set stores a password in the slot.
+func (p passwordSlot) set(ctx context.Context, cc *clusterClient, name, password string) error {
+	salted, err := sasl.ScramMechanism(p.mechanism).SaltedPassword(password, p.salt, int(p.iterations))
+	if err != nil {
+		return err
+	}
+	set := kadm.UpsertSCRAM{User: name, Mechanism: p.mechanism, Iterations: p.iterations, Salt: p.salt, SaltedPassword: salted}
+	return alterUser(ctx, cc, name, nil, []kadm.UpsertSCRAM{set})
 }
 
 func newUserRemoveCommand(c *connection) *cobra.Command {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,25 +13,17 @@ import (
 )
 
 // planUserAdd shows the SCRAM credentials that a user would have. Kafka has no dry run for this.
-func planUserAdd(ctx context.Context, cc *clusterClient, name string, mechanisms []kadm.ScramMechanism) (command.Plan, error) {
+func planUserAdd(ctx context.Context, cc *clusterClient, name string, slots []passwordSlot) (command.Plan, error) {
 	if err := cc.mayAlterCluster(ctx); err != nil {
 		return nil, err
 	}
-	users, err := cc.adm.DescribeUserSCRAMs(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	now := make(map[kadm.ScramMechanism]*string)
-	u := users[name]
-	if u.Err != nil && !errors.Is(u.Err, kerr.ResourceNotFound) {
-		return nil, userError(name, u.Err, u.ErrMessage)
-	}
-	for _, i := range u.CredInfos {
-		now[i.Mechanism] = new(fmt.Sprintf("a password, hashed %d times", i.Iterations))
-	}
 	part := command.NewPart("user", name, "could log in")
-	for _, m := range mechanisms {
-		part.Changes = append(part.Changes, command.Change{What: m.String(), Old: now[m], New: new(fmt.Sprintf("the new password, hashed %d times", scramIterations))})
+	for _, slot := range slots {
+		change := command.Change{What: slot.mechanism.String(), New: new(fmt.Sprintf("the new password, hashed %d times", slot.iterations))}
+		if slot.oldIterations > 0 {
+			change.Old = new(fmt.Sprintf("a password, hashed %d times", slot.oldIterations))
+		}
+		part.Changes = append(part.Changes, change)
 	}
 	return command.Plan{part}, nil
 }

@@ -165,8 +165,9 @@ var forms = []*form{
 		about: "You enter the password in the next step. The cluster stores only its hash.",
 		fields: []field{
 			{name: "user", label: "Name", required: true},
-			{name: "mechanism", label: "Mechanisms", kind: choiceField, options: []option{{"", "SCRAM-SHA-256 and SCRAM-SHA-512"},
-				{"scram-sha-256", "SCRAM-SHA-256 only"}, {"scram-sha-512", "SCRAM-SHA-512 only"}}},
+			{name: "mechanism", label: "Mechanisms", kind: choiceField, help: "The password also replaces those that the user has for other mechanisms.",
+				options: []option{{"", "SCRAM-SHA-256 and SCRAM-SHA-512"},
+					{"scram-sha-256", "SCRAM-SHA-256 only"}, {"scram-sha-512", "SCRAM-SHA-512 only"}}},
 		},
 		line: func(in input) (flags, args []string) { return in.flags("mechanism"), []string{in.get("user")} },
 		next: func(input) string { return "/users" },

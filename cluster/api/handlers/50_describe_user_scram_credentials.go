@@ -11,7 +11,7 @@ import (
 // DescribeUserScramCredentials (key 50), version 0 (KIP-554).
 //
 // Describes the SCRAM credentials of the named users, or of all users (null or an empty list). A user
-// that is named twice gets DUPLICATE_RESOURCE.
+// that is named twice gets DUPLICATE_RESOURCE. protocol.TagSalt asks for the salts.
 func handle50DescribeUserScramCredentials(b *Broker, r *Request) {
 	var req kmsg.DescribeUserSCRAMCredentialsRequest
 	if !r.Decode(&req) {
@@ -32,6 +32,7 @@ func handle50DescribeUserScramCredentials(b *Broker, r *Request) {
 			}
 		}
 	}
+	_, wantsSalts := protocol.Tag(&req.UnknownTags, protocol.TagSalt)
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	resp.ErrorMessage = new(string)
 	for _, name := range names {
@@ -40,7 +41,7 @@ func handle50DescribeUserScramCredentials(b *Broker, r *Request) {
 			result.ErrorCode, result.ErrorMessage = codeAndMessage(protocol.Errorf(protocol.DuplicateResource,
 				"Cannot describe SCRAM credentials for the same user twice in a single request: %s", name))
 		} else {
-			describeCredentials(&result, image)
+			describeCredentials(&result, image, wantsSalts)
 		}
 		resp.Results = append(resp.Results, result)
 	}
@@ -48,11 +49,14 @@ func handle50DescribeUserScramCredentials(b *Broker, r *Request) {
 }
 
 // describeCredentials fills in the mechanisms and iteration counts of result.User.
-func describeCredentials(result *kmsg.DescribeUserSCRAMCredentialsResponseResult, image *metadata.MetadataImage) {
+func describeCredentials(result *kmsg.DescribeUserSCRAMCredentialsResponseResult, image *metadata.MetadataImage, withSalts bool) {
 	for _, m := range sasl.ScramMechanisms {
 		if c, ok := image.ScramCredential(result.User, int8(m)); ok {
 			info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
 			info.Mechanism, info.Iterations = c.Mechanism, c.Iterations
+			if withSalts {
+				info.UnknownTags.Set(protocol.TagSalt, c.Salt)
+			}
 			result.CredentialInfos = append(result.CredentialInfos, info)
 		}
 	}
