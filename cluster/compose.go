@@ -90,8 +90,8 @@ func (n *Node) usage() (report []byte, moving bool) {
 const removalGrace = 2 * time.Second
 
 // loginsRemoved ends the sessions whose password or delegation token is gone.
-func (n *Node) loginsRemoved(removed []metadata.Login, offset int64) {
-	if r := n.logins.Remove(removed, offset); n.env.CloseRemoved != nil {
+func (n *Node) loginsRemoved(removed []metadata.Login, image *metadata.MetadataImage) {
+	if r := n.logins.Remove(removed, image); n.env.CloseRemoved != nil {
 		n.env.Clock.AfterFunc(removalGrace, func() { n.env.CloseRemoved(r) })
 	}
 }

@@ -31,7 +31,7 @@ func readScramCredential(r *flexible.Reader, _ int16) Record {
 }
 
 func (r *UserScramCredentialRecord) apply(d *Delta, _ int64) error {
-	if _, replaced := d.Next.ScramCredential(r.User, r.Mechanism); replaced {
+	if old, ok := d.Next.ScramCredential(r.User, r.Mechanism); ok && !reflect.DeepEqual(*old, r.ScramCredential) {
 		d.removedLogins = append(d.removedLogins, Login{Name: r.User})
 	}
 	d.Next.scram = withItem(d.credentials(), &r.ScramCredential, compareCredentials)

@@ -48,8 +48,8 @@ type Config struct {
 	Links func(*metadata.MetadataImage)
 	// BrokersChanged is called when a broker registration changes, which may require a heartbeat.
 	BrokersChanged func(*metadata.MetadataImage)
-	// LoginsRemoved is called with the users and tokens that were removed up to a metadata offset.
-	LoginsRemoved func(removed []metadata.Login, offset int64)
+	// LoginsRemoved is called with the users and tokens that were removed, and the image without them.
+	LoginsRemoved func(removed []metadata.Login, image *metadata.MetadataImage)
 	// AssignDir tells the controller in which log directory this broker keeps a replica.
 	AssignDir func(topic [16]byte, partition int32, dir [16]byte)
 	// Image returns the metadata that requests see.
@@ -99,7 +99,7 @@ func (p *Publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) er
 	}
 	reconfigured := p.applySettings(d, image)
 	if removed := d.RemovedLogins(); len(removed) > 0 {
-		p.cfg.LoginsRemoved(removed, image.Version)
+		p.cfg.LoginsRemoved(removed, image)
 	}
 	if d.QuotasChanged() {
 		clients, addresses := p.enforcedQuotas(image)

@@ -86,9 +86,13 @@ func TestClientsLogIn(t *testing.T) {
 		{"scram with its own name", scram.Auth{Zid: "b=o,b", User: "b=o,b", Pass: "bob's"}.AsSha512Mechanism(), NewScram(SHA512, u),
 			Identity{User: "b=o,b", ScramName: "b=o,b"}},
 		{"token", scram.Auth{User: "t1", Pass: "hmac", IsToken: true}.AsSha256Mechanism(), NewScram(SHA256, u),
-			Identity{"owner", true, "t1", time.Unix(1e9, 0)}},
+			Identity{User: "owner", Token: true, ScramName: "t1", Expires: time.Unix(1e9, 0)}},
 	} {
-		if who, err := talk(t, c.client, c.server); err != nil || *who != c.want {
+		who, err := talk(t, c.client, c.server)
+		if s, ok := c.server.(*scramServer); ok {
+			c.want.StoredKey = string(s.credential.StoredKey)
+		}
+		if err != nil || *who != c.want {
 			t.Errorf("%s: %+v, %v, want %+v", c.name, who, err, c.want)
 		}
 	}

@@ -14,25 +14,28 @@ var ErrRemoved = errors.New("the client's password or delegation token was remov
 // Removal is a set of users and delegation tokens whose sessions must end; see metadata.Delta.RemovedLogins.
 type Removal struct {
 	logins map[metadata.Login]bool
-	// offset is that of the first image without them. previous is that of the Removal before.
-	offset, previous int64
+	// image is the first one without them. previous is the offset of the Removal before.
+	image    *metadata.MetadataImage
+	previous int64
 }
 
 // storedLogin is a login that was checked against the metadata at offset since, or later.
 type storedLogin struct {
 	metadata.Login
-	since int64
+	since     int64
+	mechanism sasl.ScramMechanism
+	key       string // sasl.Identity.StoredKey
 }
 
 // Remove makes the logins in progress with these users and tokens fail. The caller must then close the connections whose sessions
 // the result Ends. Calls must not overlap.
-func (l *Logins) Remove(logins []metadata.Login, offset int64) *Removal {
-	r := &Removal{logins: make(map[metadata.Login]bool, len(logins)), offset: offset, previous: -1}
+func (l *Logins) Remove(logins []metadata.Login, image *metadata.MetadataImage) *Removal {
+	r := &Removal{logins: make(map[metadata.Login]bool, len(logins)), image: image, previous: -1}
 	for _, login := range logins {
 		r.logins[login] = true
 	}
 	if last := l.removal.Load(); last != nil {
-		r.previous = last.offset
+		r.previous = last.image.Version
 	}
 	l.removal.Store(r)
 	return r
@@ -44,7 +47,12 @@ func (r *Removal) Ends(s *Session) bool {
 		return false
 	}
 	stored := s.stored.Load()
-	return stored != nil && stored.since < r.offset && r.logins[stored.Login]
+	if stored == nil || stored.since >= r.image.Version || !r.logins[stored.Login] {
+		return false
+	}
+	// The change may be for another mechanism, or an old one that a starting node has replayed.
+	now, ok := r.image.ScramCredential(stored.Name, int8(stored.mechanism))
+	return stored.Token || !ok || string(now.StoredKey) != stored.key
 }
 
 // track exposes a completed login to later removals, and fails if one may have overtaken it. A login with the password in the node's
@@ -53,7 +61,8 @@ func (s *Session) track(who *sasl.Identity) error {
 	if who.ScramName == "" {
 		return nil
 	}
-	s.stored.Store(&storedLogin{metadata.Login{Name: who.ScramName, Token: who.Token}, s.since})
+	m, _ := sasl.ScramByName(s.mechanism.name)
+	s.stored.Store(&storedLogin{metadata.Login{Name: who.ScramName, Token: who.Token}, s.since, m, who.StoredKey})
 	configured := !who.Token && s.mechanism.isConfigured(who.ScramName)
 	if r := s.logins.removal.Load(); r != nil && (r.Ends(s) || s.since < r.previous) {
 		return fmt.Errorf("%w: passwords were changed during the login", ErrUndecided)

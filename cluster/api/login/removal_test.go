@@ -39,7 +39,9 @@ func TestUndecidedPasswords(t *testing.T) {
 		client, message, _ := scram.Auth{User: "alice", Pass: c.password}.AsSha256Mechanism().Authenticate(t.Context(), "")
 		challenge, _, _ := s.Next(message)
 		for offset, user := range c.removed {
-			logins.Remove([]metadata.Login{{Name: user}}, int64(offset))
+			image := metadata.NewImage("c")
+			image.Version = int64(offset)
+			logins.Remove([]metadata.Login{{Name: user}}, image)
 		}
 		_, message, _ = client.Challenge(challenge)
 		if _, _, refusal := s.Next(message); !errors.Is(s.Err(), c.want) || s.Done() != (c.want == nil) {
