@@ -121,6 +121,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		}
 		b.live.UseKey(key)
 	}
+	b.resumeSecurity()
 	b.readiness.node.Store(b.Node)
 	until := cfg.Until
 	if until == nil {

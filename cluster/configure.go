@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"fmt"
+
 	"kserver/cluster/api/front"
 	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
 )
 
 // configure applies the dynamic broker settings, except those of topics and groups.
@@ -30,6 +33,15 @@ func (n *Node) configureDirs(s *configs.Storage) bool {
 func (b *Broker) configureNetwork(n *configs.Network) {
 	b.security.Configure(n)
 	b.front.Configure(n)
+}
+
+// resumeSecurity gives a starting controller the dynamic key stores and trust stores in its own metadata log. It needs connections to
+// get the current ones, and its files may name a CA that was removed.
+func (b *Broker) resumeSecurity() {
+	stored := b.control.Access.Credentials()
+	if own := stored.Configs(metadata.BrokerResource(fmt.Sprint(b.cfg.Broker.NodeID))); len(own) > 0 {
+		b.security.Resume(&b.live.With(stored.Configs(metadata.BrokerResource("")), own).Network)
+	}
 }
 
 // diskLoad samples how busy the log directories are.

@@ -266,6 +266,12 @@ func CertificateChange(key string) bool {
 	return ok && slices.Contains(listenerOnlyKeys, base)
 }
 
+// With returns the settings that Update would make current.
+func (l *Live) With(shared, own map[string]string) *Broker {
+	next, _ := l.overlaySealed(shared, own)
+	return next
+}
+
 // Preview returns the security settings that the listeners would have with the per-broker settings own. It refuses
 // to set a key that a lost secret would leave without effect.
 func (l *Live) Preview(own map[string]string, set []string) (map[string]Security, error) {

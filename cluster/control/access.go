@@ -67,7 +67,7 @@ func (a *Access) ACLs(key int16) *acl.Set {
 	return a.learned.newest(image.ACLs(), a.stateOf(image, current), a.cfg.Broker.NodeID, a.quorum.expectedVoters())
 }
 
-// Credentials returns the image that has the SCRAM credentials.
+// Credentials returns the image that has the SCRAM credentials, and the dynamic settings of certificates.
 func (a *Access) Credentials() *metadata.MetadataImage {
 	image, _ := a.image()
 	return image
@@ -190,9 +190,11 @@ func storedImage(q *quorum.Quorum) (*metadata.MetadataImage, error) {
 	return d.Image(), cmp.Or(err, failed)
 }
 
-// guardsControllerListeners reports whether a controller listener needs ACLs or credentials. If
+// guardsControllerListeners reports whether a controller listener needs ACLs, credentials or certificates. If
 // none does, startup need not read them from the metadata log.
 func guardsControllerListeners(b *configs.Broker) bool {
-	return b.Authorizer != nil ||
-		slices.ContainsFunc(b.Network.Controller, func(l configs.Listener) bool { return b.Network.Security[l.Name].SASL != nil })
+	return b.Authorizer != nil || slices.ContainsFunc(b.Network.Controller, func(l configs.Listener) bool {
+		s := b.Network.Security[l.Name]
+		return s.SASL != nil || s.TLS != nil
+	})
 }

@@ -15,14 +15,15 @@ import (
 // applySettings applies the dynamic settings of this node and the cluster's defaults, and reports whether they have changed.
 func (p *Publisher) applySettings(d *metadata.Delta, image *metadata.MetadataImage) bool {
 	shared, own := metadata.BrokerResource(""), metadata.BrokerResource(strconv.Itoa(int(p.cfg.NodeID)))
-	if changed := d.Configs(); !slices.Contains(changed, shared) && !slices.Contains(changed, own) {
+	changed := slices.Contains(d.Configs(), shared) || slices.Contains(d.Configs(), own)
+	if !changed && p.started { // a starting controller uses the certificates in its own log, which the cluster may have unset
 		return false
 	}
 	for _, err := range p.cfg.Live.Update(image.Configs(shared), image.Configs(own)) {
 		p.cfg.Logger.Warn("ignoring a dynamic broker setting", "err", err)
 	}
 	p.cfg.Configure(p.cfg.Live.Current())
-	return true
+	return changed
 }
 
 // applyMinimum updates Config.Minimum, and reports whether it has changed.

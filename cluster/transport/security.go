@@ -107,9 +107,14 @@ func certificateUses(b *configs.Broker, listener string) certificates.Uses {
 }
 
 // Configure applies dynamic changes of the certificate settings.
-func (s *Security) Configure(n *configs.Network) {
+func (s *Security) Configure(n *configs.Network) { s.apply(n, (*certificates.Store).Configure) }
+
+// Resume applies the certificate settings that a starting node finds in its own metadata log; see certificates.Store.Resume.
+func (s *Security) Resume(n *configs.Network) { s.apply(n, (*certificates.Store).Resume) }
+
+func (s *Security) apply(n *configs.Network, configure func(*certificates.Store, *certificates.Config) error) {
 	for name, store := range s.stores {
-		if err := store.Configure(n.Security[name].TLS.Certificates); err != nil {
+		if err := configure(store, n.Security[name].TLS.Certificates); err != nil {
 			s.logger.Warn("cannot use the changed certificates: keeping the previous ones", "for", "listener "+name, "err", err)
 		}
 	}
