@@ -176,11 +176,11 @@ func (c *Flags) security(dialer *net.Dialer) (client.DialFunc, sasl.Mechanism, e
 	}
 	dial := dialer.DialContext
 	if c.usesTLS() {
-		config, err := c.tlsConfig()
+		config, err := c.renewingTLS()
 		if err != nil {
 			return nil, nil, err
 		}
-		dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
+		dial = clientconfig.DialTLS(dialer, config)
 	}
 	mechanism, err := c.mechanism()
 	return dial, mechanism, err
@@ -246,11 +246,10 @@ func (c *Flags) Registry() (*clientconfig.Registry, error) {
 		r.SASLUser, r.SASLPassword = cmp.Or(c.saslUser, c.envUser), c.password
 	}
 	if c.usesTLS() {
-		config, err := c.tlsConfig()
-		if err != nil {
+		var err error
+		if r.BrokerTLS, err = c.renewingTLS(); err != nil {
 			return nil, err
 		}
-		r.BrokerTLS = func(string) *tls.Config { return config.Clone() }
 	}
 	return r, nil
 }

@@ -97,6 +97,12 @@ func New(cfg Config) (*Client, error) {
 		}
 		if cfg.TLS != nil {
 			t.TLSClientConfig = cfg.TLS(u.Hostname())
+			t.TLSClientConfig.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+				if own := cfg.TLS(u.Hostname()).Certificates; len(own) > 0 && asked.SupportsCertificate(&own[0]) == nil { // it may be renewed
+					return &own[0], nil
+				}
+				return &tls.Certificate{}, nil
+			}
 		}
 		c.transports[u.Host] = t
 	}

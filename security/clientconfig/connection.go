@@ -34,9 +34,9 @@ type Connection struct {
 	// Others holds the settings that concern neither the connection nor a schema registry, such as client.id.
 	Others map[string]string
 
-	certificates   *certificates.Store // nil without TLS
-	skipVerify     bool                // any certificate of a broker is accepted
-	user, password string              // empty unless Login uses a password
+	tls            func(host string) *tls.Config // nil without TLS
+	skipVerify     bool                          // any certificate of a broker is accepted
+	user, password string                        // empty unless Login uses a password
 }
 
 // Load reads a properties file. environ has the format of os.Environ, and supplies ${env:NAME} and
@@ -167,7 +167,7 @@ func (s settings) connection() (*Connection, error) {
 		}
 		cfg, err := certificates.Read(s.get)
 		if err == nil {
-			c.certificates, err = certificates.Open(cfg, certificates.Options{})
+			c.tls, err = openTLS(cfg)
 		}
 		if invalid, ok := errors.AsType[*certificates.SettingError](err); ok {
 			return nil, s.errorAt(invalid.Key, err)
@@ -179,6 +179,20 @@ func (s settings) connection() (*Connection, error) {
 		}
 	}
 	return c, nil
+}
+
+// openTLS reads a client's stores, and returns the configuration for a connection to a host. It reads the files again when they have
+// changed, because a connection ends with its certificate.
+func openTLS(cfg *certificates.Config) (func(host string) *tls.Config, error) {
+	cfg.AllowDNChange, cfg.AllowSANChange = true, true // these protect only a listener
+	store, err := certificates.Open(cfg, certificates.Options{})
+	if err != nil {
+		return nil, err
+	}
+	return func(host string) *tls.Config {
+		store.Refresh()
+		return store.Client(host)
+	}, nil
 }
 
 // login sets c.Login from sasl.jaas.config, or the section KafkaClient of the JAAS file, or else librdkafka's keys.
@@ -220,11 +234,11 @@ func (s settings) login(c *Connection) (err error) {
 }
 
 // Encrypted reports whether the client uses TLS.
-func (c *Connection) Encrypted() bool { return c.certificates != nil }
+func (c *Connection) Encrypted() bool { return c.tls != nil }
 
 // TLS returns the settings for a connection to a host. The client must be Encrypted.
 func (c *Connection) TLS(host string) *tls.Config {
-	config := c.certificates.Client(host)
+	config := c.tls(host)
 	if c.skipVerify {
 		config.VerifyConnection = nil
 	}
@@ -233,14 +247,19 @@ func (c *Connection) TLS(host string) *tls.Config {
 
 // Dial returns a dial function, which uses TLS if it is configured.
 func (c *Connection) Dial(d *net.Dialer) func(ctx context.Context, network, addr string) (net.Conn, error) {
-	if c.certificates == nil {
+	if c.tls == nil {
 		return d.DialContext
 	}
+	return DialTLS(d, c.TLS)
+}
+
+// DialTLS returns a dial function that asks for the configuration of each connection.
+func DialTLS(d *net.Dialer, config func(host string) *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		host, _, err := net.SplitHostPort(addr)
 		if err != nil {
 			return nil, err
 		}
-		return (&tls.Dialer{NetDialer: d, Config: c.TLS(host)}).DialContext(ctx, network, addr)
+		return (&tls.Dialer{NetDialer: d, Config: config(host)}).DialContext(ctx, network, addr)
 	}
 }

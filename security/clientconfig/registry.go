@@ -35,10 +35,7 @@ func LoadRegistry(path string, environ []string) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Registry{URL: s.text(registryPrefix+"url", ""), SASLUser: broker.user, SASLPassword: broker.password}
-	if broker.Encrypted() {
-		r.BrokerTLS = broker.certificates.Client
-	}
+	r := &Registry{URL: s.text(registryPrefix+"url", ""), SASLUser: broker.user, SASLPassword: broker.password, BrokerTLS: broker.tls}
 	if r.TLS, err = s.registryTLS(); err != nil {
 		return nil, err
 	}
@@ -58,14 +55,14 @@ func (s settings) registryTLS() (func(host string) *tls.Config, error) {
 	if !given {
 		return nil, nil
 	}
-	var store *certificates.Store
+	var config func(host string) *tls.Config
 	if err == nil {
-		store, err = certificates.Open(cfg, certificates.Options{})
+		config, err = openTLS(cfg)
 	}
 	if invalid, ok := errors.AsType[*certificates.SettingError](err); ok {
 		return nil, s.errorAt(registryPrefix+invalid.Key, fmt.Errorf("%s%w", registryPrefix, err))
 	}
-	return store.Client, err
+	return config, err
 }
 
 // registrySetting returns a setting for the login, and the spelling of its key in the file.
