@@ -1,12 +1,14 @@
 package certificates
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"time"
 )
 
 // A handshake judges a client once. CheckRevoked judges it again, and Options.Revoked says when that may give another result.
@@ -25,8 +27,8 @@ func (s *Store) CheckRevoked(state *tls.ConnectionState) error {
 	}
 	trusted, now := s.current.Load().trusted, s.options.Clock.Now()
 	valid := slices.DeleteFunc(slices.Clone(state.VerifiedChains), func(chain []*x509.Certificate) bool {
-		end := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
-		if now.After(end) || !slices.ContainsFunc(trusted, chain[len(chain)-1].Equal) {
+		end := validUntil(chain, trusted)
+		if now.After(end) {
 			return true
 		}
 		s.recheckAfter(end.Unix())
@@ -36,6 +38,24 @@ func (s *Store) CheckRevoked(state *tls.ConnectionState) error {
 		return fmt.Errorf("%w: %s", ErrLapsed, Name(state.VerifiedChains[0][0].RawSubject))
 	}
 	return s.revoked.Load().check(valid)
+}
+
+// validUntil returns when a verified chain expires, or the zero time if its CA is not trusted. A CA is its name and key, so its
+// certificate may have been renewed.
+func validUntil(chain, trusted []*x509.Certificate) (end time.Time) {
+	root := chain[len(chain)-1]
+	for _, t := range trusted {
+		sameCA := bytes.Equal(t.RawSubject, root.RawSubject) && bytes.Equal(t.RawSubjectPublicKeyInfo, root.RawSubjectPublicKeyInfo)
+		if sameCA && t.NotAfter.After(end) {
+			end = t.NotAfter
+		}
+	}
+	for _, c := range chain[:len(chain)-1] {
+		if c.NotAfter.Before(end) {
+			end = c.NotAfter
+		}
+	}
+	return end
 }
 
 // recheckAfter makes the first Refresh after a Unix time call Options.Revoked.

@@ -35,3 +35,32 @@ func TestExpiredClientsAreChecked(t *testing.T) {
 		now.Advance(70 * time.Second)
 	}
 }
+
+// A CA's certificate may be renewed with the same name and key. Its clients are then still trusted, also after the old one has expired.
+func TestRewrittenTrustStoreKeepsItsClients(t *testing.T) {
+	now, dir := clock.NewManual(time.Now()), t.TempDir()
+	ca := new(certificatestest.Authority).Sub(t, "ours", now.Now().Add(time.Hour))
+	pair, trust := ca.Issue(t, "node", nil, "host"), certificatestest.File(t, dir, "ca", ca.Certificate)
+	server := open(t, Options{Clock: now}, settings{
+		"keystore.type", "PEM", "keystore.key", pair.Key, "keystore.certificate.chain", pair.Certificate,
+		"truststore.type", "PEM", "truststore.location", trust, "client.auth", "required",
+	})
+	client := connect(t, server.Server(), server.Client("host"))
+	for i, step := range []struct {
+		trusted string
+		later   time.Duration
+		lapsed  bool
+	}{
+		{trusted: ca.Certificate + "\n"},
+		{trusted: ""}, // it is being written
+		{trusted: ca.Certify(t, ca, now.Now().Add(3*time.Hour)), later: 2 * time.Hour},
+		{trusted: certificatestest.New(t, "ours").Certificate, lapsed: true}, // the same name, but another key
+	} {
+		certificatestest.File(t, dir, "ca", step.trusted)
+		server.Refresh()
+		now.Advance(step.later)
+		if err := server.CheckRevoked(&client); (err != nil) != step.lapsed {
+			t.Errorf("step %d: %v", i, err)
+		}
+	}
+}
