@@ -4,6 +4,10 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -101,4 +105,28 @@ func TestNewPasswordEndsTheOldOneOfEveryMechanism(t *testing.T) {
 	admin.setPassword("ann", "new", "--mechanism", "scram-sha-512")
 	thief.awaitLockout(t)
 	newSession(t, address, scram.Auth{User: "ann", Pass: "new"}.AsSha256Mechanism())
+}
+
+// The node and the console know the password of an HTTP login, so not even another salt ends it.
+func TestHTTPLoginsOutlastTheSamePassword(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, slices.Concat(withPasswords, []string{
+		"metrics.listeners", "http://127.0.0.1:0", "console.listeners", "http://127.0.0.1:0", "super.users", "User:admin;User:bob",
+	})...)
+	remote := webClient(t, elsewhere, nil)
+	remote.Jar, _ = cookiejar.New(nil)
+	s.setPassword("bob", "b")
+	s.ask(remote, http.StatusSeeOther, "POST", s.console+"/login", "user=bob&password=b", "Content-Type", "application/x-www-form-urlencoded")
+	served := func() {
+		s.scrape(remote, http.StatusOK, basicAuth("bob", "b"))
+		s.list(remote, http.StatusOK, basicAuth("bob", "b"))
+		s.ask(remote, http.StatusOK, "GET", s.console+"/topics", "")
+	}
+	served()
+	s.setPassword("bob", "b")
+	served()
+	testkit.Slow.WaitFor(t, "the end of the console's connection", func() bool {
+		return regexp.MustCompile(`"removed_user"} [1-9]`).MatchString(s.scrape(remote, http.StatusOK, basicAuth("bob", "b")))
+	})
+	served()
 }
