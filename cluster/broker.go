@@ -101,7 +101,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		Configure: b.configureNetwork, CheckSecurity: b.security.Check, ReportSecurity: b.security.Report, CloseRemoved: b.front.CloseRemoved,
 		NodePrincipals: b.security.NodePrincipals, Warm: b.warm, History: b.History, TopicHistory: b.history.ReadTopic, Load: b.history.Load,
 		ListenerFull: func() bool { return b.front.Stats().ListenersFull > 0 },
-		Warnings:     b.front.Unserved,
+		Warnings:     func() []string { return append(b.front.Unserved(), b.endpoint.Warnings()...) },
 		ShortOfCPU:   b.front.ShortOfCPU,
 		Peers:        func(hooks transport.Hooks) peer.Pool { return transport.NewPeers(cfg.Broker, b.security, hooks) },
 		Clock:        clock.System, Executor: serial.New, Random: rand.Reader, Descriptors: descriptors, Sources: link.Sockets(cfg.Broker),

@@ -16,10 +16,11 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Broker {{ $labels.instance }} is unreachable"
+          summary: "Broker {{ $labels.instance }} is unreachable, or refuses the scrapes"
           description: >-
-            Prometheus could not scrape this broker for two minutes. Other brokers now lead its replicated partitions.
-            Check whether the process is running, read the end of its log, and start it.
+            Prometheus could not scrape this broker for two minutes. If the target's error is status 401 or 403, the broker runs,
+            and Prometheus needs a user with Describe on the cluster; kserver cluster health names refused scrapes. Otherwise other
+            brokers now lead its replicated partitions: check whether the process is running, read the end of its log, and start it.
 
       # An election takes less than two seconds.
       - alert: KserverNoController

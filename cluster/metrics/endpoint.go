@@ -47,6 +47,7 @@ type Endpoint struct {
 	open      bool                         // everyone may read the metrics
 	guard     atomic.Pointer[Guard]        // nil before SetGuard
 	checking  atomic.Int32                 // checks of the cluster in progress
+	refusals  refusals
 	logger    *slog.Logger
 	serving   sync.WaitGroup
 }
@@ -100,11 +101,15 @@ func (e *Endpoint) handler(checks *Checks) http.Handler {
 		metrics := e.metrics.Load()
 		if metrics == nil {
 			refuse(w, http.StatusServiceUnavailable, errStarting)
-		} else if status, refusal := e.admit(r); refusal != nil {
-			refuse(w, status, refusal)
-		} else {
-			(*metrics).ServeHTTP(w, r)
+			return
 		}
+		status, refusal := e.admit(r)
+		e.refusals.note(r, status, time.Now())
+		if refusal != nil {
+			refuse(w, status, refusal)
+			return
+		}
+		(*metrics).ServeHTTP(w, r)
 	})
 	mux.HandleFunc("GET "+LivePath, live)
 	mux.HandleFunc("GET "+ReadyPath, ready(checks.Ready))

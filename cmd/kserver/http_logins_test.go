@@ -9,7 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/cmd/kserver/internal/probe"
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/testport"
 	"kserver/security/certificates/certificatestest"
@@ -172,4 +174,34 @@ func TestDoctorFindsRefusedScrapes(t *testing.T) {
 		}
 		s.stop()
 	}
+}
+
+func TestHealthNamesRefusedScrapes(t *testing.T) {
+	t.Parallel()
+	settings := append([]string{"metrics.listeners", "http://" + testport.Address(t)}, withPasswords...)
+	s, remote := startSite(t, settings...), webClient(t, elsewhere, nil)
+	b, err := parseSettings(settings...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, address, _ := strings.Cut(s.broker.Listening()[0], "://")
+	admin := user{t, []string{cli.EnvBootstrap + "=" + address, cli.EnvUser + "=admin", cli.EnvPassword + "=secret"}}
+	warned := func() bool {
+		stdout, stderr := admin.run(exitOK, "cluster", "health", "--sasl", "plain")
+		return strings.Contains(strings.Join(strings.Fields(stdout+stderr), " "), "refuses the scrapes of "+elsewhere)
+	}
+	for range 3 { // nothing is wrong: the doctor's probe, and a client that sends its password only when it is asked
+		probe.RefusesAnonymous(t.Context(), b)
+		s.scrape(remote, http.StatusUnauthorized, "")
+		s.scrape(remote, http.StatusOK, basicAuth("admin", "secret"))
+	}
+	for range 3 {
+		if probe.RefusesAnonymous(t.Context(), b); warned() {
+			t.Fatal("health warns, although the scraper gets the metrics")
+		}
+		s.scrape(remote, http.StatusUnauthorized, "")
+	}
+	testkit.Slow.WaitFor(t, "the warning", warned)
+	s.scrape(remote, http.StatusOK, basicAuth("admin", "secret"))
+	testkit.Slow.WaitFor(t, "the end of the warning", func() bool { return !warned() })
 }

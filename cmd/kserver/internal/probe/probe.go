@@ -76,7 +76,7 @@ func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byt
 // RefusesAnonymous reports whether the running node refuses a scrape that comes from another machine without a login.
 func RefusesAnonymous(ctx context.Context, b *configs.Broker) bool {
 	remote := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}} // the node exempts only 127.0.0.1
-	_, err := getFrom(ctx, remote, b, metrics.Path, maxResponse)
+	_, err := getFrom(ctx, remote, b, metrics.Path+"?"+metrics.ProbeQuery, maxResponse)
 	return err != nil && strings.Contains(err.Error(), configs.AnonymousMetrics)
 }
 
