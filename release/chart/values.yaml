@@ -78,6 +78,8 @@ auth:
   # A Secret with the key "password". It enables SCRAM-SHA-512 and ACLs on all listeners. The nodes and the chart's Jobs
   # authenticate with this password, as the super user that username names. The manual says how to change both without an outage.
   secretName: ""
+  # Allows a cluster without secretName. Every pod that can reach it may then read, write and delete all topics.
+  allowAnonymous: false
   username: admin
   # Users that each install and upgrade adds or updates: {name: alice, secretName: alice, key: password}. The key is optional.
   users: []
@@ -101,7 +103,7 @@ external:
   trafficPolicy: Cluster
   # Annotations of the Services. {id} stands for the node id.
   annotations: {}
-  # Allows external access without auth.secretName.
+  # Allows external access to a cluster with auth.allowAnonymous.
   allowAnonymous: false
 
 podDisruptionBudget:

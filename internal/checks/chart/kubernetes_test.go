@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -227,6 +228,9 @@ func (n *namespace) secret(name string, data map[string]string) {
 // helm runs a command on the namespace's release. Helm applies objects on the server, which refuses unknown fields.
 func (n *namespace) helm(command string, values ...string) (string, error) {
 	args := append(strings.Fields(command), "--kubeconfig", n.kubeconfig, "--namespace", n.name, "--timeout", timeout.String())
+	if slices.Contains(args, chart) { // the chart of the last release may lack the value
+		values = append([]string{anonymous}, values...)
+	}
 	return helm(n.t, args, values...)
 }
 

@@ -125,7 +125,7 @@ func TestPodsSecured(t *testing.T) {
 	l.finish()
 }
 
-// A cluster of the last release gets today's chart and image with unchanged values and Secrets, and can be rolled back.
+// A cluster of the last release gets today's chart and image with the same Secrets, and can be rolled back.
 func TestPodsUpgrade(t *testing.T) {
 	for _, secured := range []bool{false, true} {
 		t.Run(fmt.Sprint("tls=", secured), func(t *testing.T) {

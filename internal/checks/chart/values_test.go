@@ -17,9 +17,12 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
+// anonymous lets a test run the chart without logins.
+const anonymous = "auth: {allowAnonymous: true}"
+
 func render(t *testing.T, values string, flags ...string) (string, error) {
 	t.Helper()
-	return helm(t, append([]string{"template", release, chart}, flags...), values)
+	return helm(t, append([]string{"template", release, chart}, flags...), anonymous, values)
 }
 
 func refused(t *testing.T, what string, err error, reason string) {
@@ -30,8 +33,21 @@ func refused(t *testing.T, what string, err error, reason string) {
 }
 
 func TestLint(t *testing.T) {
-	for _, values := range []string{"", readFile(t, "testdata/everything.yaml")} {
+	for _, values := range []string{anonymous, readFile(t, "testdata/everything.yaml")} {
 		_, err := helm(t, []string{"lint", "--strict", "--kube-version", "1.35.0", chart}, values)
+		must(t, err)
+	}
+}
+
+func TestClusterWithoutLoginsNeedsConsent(t *testing.T) {
+	template := []string{"template", release, chart}
+	// With --reuse-values, an upgrade from an earlier chart lacks the key.
+	for _, values := range []string{"", "tls: {secretName: a}", "auth: {allowAnonymous: null}"} {
+		_, err := helm(t, template, values)
+		refused(t, values, err, "auth.allowAnonymous=true")
+	}
+	for _, values := range []string{anonymous, "auth: {secretName: a}"} {
+		_, err := helm(t, template, values)
 		must(t, err)
 	}
 }

@@ -21,6 +21,10 @@
   {{- fail (printf "racks.enabled needs Kubernetes 1.34 or later, but this is %s" .Capabilities.KubeVersion.Version) }}
 {{- end }}
 
+{{- if not (or .Values.auth.secretName .Values.auth.allowAnonymous) }}
+  {{- fail (print "without logins, every pod may read and delete all topics: set auth.secretName, or auth.allowAnonymous=true. "
+        "To upgrade a release that has no logins, set the latter: an upgrade cannot add them") }}
+{{- end }}
 {{- if and (or .Values.auth.users .Values.auth.superUsers) (not .Values.auth.secretName) }}
   {{- fail "auth.users and auth.superUsers need auth.secretName" }}
 {{- end }}
