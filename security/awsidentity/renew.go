@@ -2,11 +2,13 @@ package awsidentity
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 )
 
 const (
@@ -27,7 +29,9 @@ func renewed(find aws.CredentialsProviderFunc) *aws.CredentialsCache {
 // renewal tells the cache when credentials are due, in place of their expiry. Temporary ones are due after 80% of their lifetime.
 type renewal struct {
 	find    aws.CredentialsProviderFunc
-	expires time.Time // the real expiry of the last credentials
+	expires time.Time // the real expiry of the last credentials, or zero
+	// processFailed means that the last search has ended in a credential_process that failed.
+	processFailed bool
 }
 
 // Retrieve implements aws.CredentialsProvider.
@@ -35,6 +39,7 @@ func (r *renewal) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	keys, err := r.find(ctx)
+	r.processFailed = errors.As(err, new(*processcreds.ProviderError))
 	if err != nil {
 		return keys, fmt.Errorf("%w (%v)", ErrNoCredentials, err)
 	}
@@ -49,6 +54,8 @@ func (r *renewal) Retrieve(ctx context.Context) (aws.Credentials, error) {
 func (r *renewal) HandleFailToRefresh(_ context.Context, last aws.Credentials, err error) (aws.Credentials, error) {
 	switch left := time.Until(r.expires); {
 	case last.Source == ec2rolecreds.ProviderName: // the SDK cuts their expiry to an hour, and EC2 extends it during an outage
+		return dueAfter(last, renewBackoff), nil
+	case last.Source == processcreds.ProviderName && r.processFailed && r.expires.IsZero():
 		return dueAfter(last, renewBackoff), nil
 	case last.HasKeys() && left > 0:
 		return dueAfter(last, min(renewBackoff, left)), nil

@@ -52,3 +52,19 @@ func TestInstanceKeysOutlastAnOutage(t *testing.T) {
 		expect(t, c, "error: AWS_EC2_METADATA_DISABLED")
 	})
 }
+
+// Keys without an expiry are only asked for again in case they were rotated.
+func TestKeysOfAProcessOutlastItsOutage(t *testing.T) {
+	isolate(t, "[default]\ncredential_process=$HOME/helper a")
+	write(t, "helper", helper)
+	synctest.Test(t, func(t *testing.T) {
+		c := ReadProfile("").Credentials(true)
+		expect(t, c, "[a]")
+		write(t, "helper", "#!/bin/sh\nexit 1")
+		time.Sleep(time.Hour)
+		expect(t, c, "[a]")
+		write(t, ".aws/config", "") // the operator has withdrawn the identity
+		time.Sleep(renewBackoff)
+		expect(t, c, "error: no keys")
+	})
+}
