@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -141,4 +142,32 @@ func TestControllerMissesChangeOfCA(t *testing.T) {
 	c.set(3, "ssl.keystore.location", c.dir+"/next-3", "ssl.truststore.location", c.dir+"/next")
 	c.start(3)
 	awaitMetadata(t, c.nodes)
+}
+
+// A tool sets the same dynamic stores again, with a sealed secret, and rewrites the files. The broker restarts in between.
+func TestReconciledStoresKeepTheirClients(t *testing.T) {
+	t.Parallel()
+	ca, dir := certificatestest.New(t, "Ours"), t.TempDir()
+	own, alice, revoked := ca.Issue(t, "broker1", nil, "127.0.0.1"), ca.Issue(t, "alice", nil), ca.Revoke(t, ca.Issue(t, "eve", nil))
+	settings := append(withID(1, withTLS(t, ca, 1)), "log.dirs", t.TempDir(), "ssl.crl.location", certificatestest.File(t, dir, "crl", revoked))
+	pair, _ := tls.X509KeyPair([]byte(alice.Certificate), []byte(alice.Key))
+	for range 2 {
+		b, stop := startNode(t, 1, settings...)
+		c := dialRaw(t, b)
+		c.Conn = tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{pair}})
+		for range 2 {
+			c.alterBroker("listener.name.ssl.ssl.truststore.location", certificatestest.File(t, dir, "trust", ca.Certificate))
+			c.alterBroker("listener.name.ssl.ssl.keystore.location", certificatestest.File(t, dir, "keys", own.Key, own.Certificate))
+			c.alterBroker("listener.name.ssl.ssl.key.password", "unused")
+			certificatestest.File(t, dir, "crl", revoked)
+			own = ca.Issue(t, "broker1", nil, "127.0.0.1") // renewed
+			b.Certificates("SSL").Refresh()
+			awaitWarning(t, b, "dynamic", false)
+			c.wantServed()
+		}
+		if stored := b.image().Configs(metadata.BrokerResource("1")); !strings.Contains(fmt.Sprint(stored), "sealed") {
+			t.Errorf("no secret is sealed: %v", stored)
+		}
+		stop()
+	}
 }

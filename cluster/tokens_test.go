@@ -42,3 +42,19 @@ func TestLifeOfADelegationToken(t *testing.T) {
 		t.Errorf("after its end: %v, %v", left, err)
 	}
 }
+
+func TestRenewedTokenKeepsItsSessions(t *testing.T) {
+	t.Parallel()
+	b, _ := startNode(t, 1, withSASL("delegation.token.secret.key", "secret", "delegation.token.expiry.time.ms", "3600000")...)
+	admin := client(t, b, adminLogin)
+	token, err := kadm.NewClient(admin).CreateDelegationToken(testContext(t), kadm.CreateDelegationToken{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	job := logInRaw(t, b, scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true})
+	if _, err := kadm.NewClient(admin).RenewDelegationToken(testContext(t), token.HMAC, -time.Millisecond); err != nil { // the default period
+		t.Fatal(err)
+	}
+	awaitRemovals(t, b, admin)
+	job.wantServed()
+}

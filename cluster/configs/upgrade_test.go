@@ -53,6 +53,27 @@ func TestMistakesOnNodeWithData(t *testing.T) {
 	}
 }
 
+// These files only resemble mistakes and unsafe settings.
+func TestRightFilesOnNodeWithData(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeData(t, "kserver-data")
+	const oauth = "listeners=SASL_PLAINTEXT://:9092\nsasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.expected.audience=kafka\n" +
+		"sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;\n" +
+		"sasl.oauthbearer.jwks.endpoint.url=file:///keys-that-are-not-there-yet\n"
+	for _, text := range []string{
+		"log.dirs=kserver-data\n # x",
+		"broker.rack=a#1",
+		"ssl.key.password=a # x",
+		"ssl.client.auth=required", // no listener has TLS
+		oauth + "sasl.oauthbearer.expected.issuer=https://login.example.org",
+		oauth + "sasl.oauthbearer.allow.unverified.issuer=true",
+	} {
+		if _, err := parseText(t, text); err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
 func TestBootstrapServerWithListenerName(t *testing.T) {
 	b, err := parseText(t, "process.roles=broker\ncontroller.quorum.bootstrap.servers=CONTROLLER://a:9093")
 	if err != nil || !slices.Equal(b.Quorum.Bootstrap, []Address{{Host: "a", Port: 9093}}) {

@@ -49,3 +49,36 @@ func TestUndecidedPasswords(t *testing.T) {
 		}
 	}
 }
+
+// A starting controller checks logins against its own log, and then publishes all changes in that log at once.
+func TestReplayedChangeEndsOnlyOlderPasswords(t *testing.T) {
+	d := metadata.NewDelta(metadata.NewImage("c"))
+	image := d.Next
+	logins := newLogins(t, Config{
+		Security: map[string]configs.Security{"A": {SASL: &configs.SASL{Mechanisms: []configs.Mechanism{{Name: sasl.ScramSHA256}}}}},
+		Image:    func() *metadata.MetadataImage { return image },
+	})
+	var sessions []*Session
+	for _, password := range []string{"old", "new"} {
+		user := configs.ScramUser{Name: "alice", Mechanism: sasl.SHA256, Password: password, Iterations: sasl.MinIterations}
+		record := &metadata.UserScramCredentialRecord{ScramCredential: HashOnce([]configs.ScramUser{user})()[0]}
+		if err := d.ApplyAll([]metadata.Record{record, metadata.NoOpRecord{}}); err != nil {
+			t.Fatal(err)
+		}
+		s := logins.Session("A")
+		s.Begin(sasl.ScramSHA256, false)
+		client, message, _ := scram.Auth{User: "alice", Pass: password}.AsSha256Mechanism().Authenticate(t.Context(), "")
+		challenge, _, _ := s.Next(message)
+		_, message, _ = client.Challenge(challenge)
+		if s.Next(message); !s.Done() {
+			t.Fatal(s.Err())
+		}
+		sessions = append(sessions, s)
+	}
+	if err := d.ApplyAll([]metadata.Record{metadata.NoOpRecord{}}); err != nil {
+		t.Fatal(err)
+	}
+	if r := logins.Remove(d.RemovedLogins(), d.Image()); !r.Ends(sessions[0]) || r.Ends(sessions[1]) {
+		t.Errorf("the old password ends: %t; the new one: %t", r.Ends(sessions[0]), r.Ends(sessions[1]))
+	}
+}

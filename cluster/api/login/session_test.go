@@ -151,3 +151,23 @@ func TestReauthenticationBoundsMessages(t *testing.T) {
 		t.Errorf("a message of %d bytes took %d", len(message), n)
 	}
 }
+
+// ticket is an exchange that accepts alice until a time, as Kerberos and OAuth do.
+type ticket time.Time
+
+func (end ticket) Next([]byte) ([]byte, *sasl.Identity, error) {
+	return nil, &sasl.Identity{User: "alice", Expires: time.Time(end)}, nil
+}
+
+func TestRenewedTicketKeepsItsSession(t *testing.T) {
+	clock, fetch := time.Unix(1e9, 0), int16(1)
+	s := newSession(t, &clock, 0)
+	s.listener.mechanisms[0].begin = func() sasl.Exchange { return ticket(clock.Add(time.Hour)) }
+	for range 3 {
+		s.Begin(sasl.Plain, false)
+		_, lifetime, _ := s.Next(nil)
+		if clock = clock.Add(50 * time.Minute); lifetime != time.Hour || s.Admit(fetch) != nil {
+			t.Fatal(lifetime, s.Admit(fetch))
+		}
+	}
+}
