@@ -19,7 +19,6 @@ import (
 	"golang.org/x/term"
 
 	"kserver/client"
-	"kserver/protocol"
 	"kserver/security/sasl"
 )
 
@@ -169,9 +168,8 @@ A new password replaces the old one for every mechanism, and closes the user's c
 
 // passwordSlot says how a user's password is stored for one mechanism.
 type passwordSlot struct {
-	mechanism  kadm.ScramMechanism
-	salt       []byte
-	iterations int32
+	client.Hashing
+	mechanism kadm.ScramMechanism
 	// oldIterations is 0 if the user has no password for the mechanism yet.
 	oldIterations int32
 }
@@ -179,30 +177,15 @@ type passwordSlot struct {
 // passwordSlots returns the slots for the wanted mechanisms, and for those that the user has, because an old password would stay valid
 // there. A slot keeps its salt and iterations if the cluster tells them, so that the same password gives the same credential.
 func passwordSlots(ctx context.Context, cc *clusterClient, name string, wanted []kadm.ScramMechanism) (slots []passwordSlot, _ error) {
-	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}}
-	req.UnknownTags.Set(protocol.TagSalt, []byte{})
-	resp, err := req.RequestWith(ctx, cc.cl)
+	stored, err := client.DescribeHashing(ctx, cc.cl, name)
 	if err != nil {
 		return nil, err
 	}
-	if err := brokerError("user "+name, resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return nil, err
-	}
-	stored := map[kadm.ScramMechanism]kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{}
-	for _, u := range resp.Results {
-		if u.ErrorCode != 0 && u.ErrorCode != kerr.ResourceNotFound.Code {
-			return nil, brokerError("user "+name, u.ErrorCode, u.ErrorMessage)
-		}
-		for _, info := range u.CredentialInfos {
-			stored[kadm.ScramMechanism(info.Mechanism)] = info
-		}
-	}
 	for _, m := range scramMechanisms {
-		info, exists := stored[m]
-		slot := passwordSlot{mechanism: m, salt: []byte(rand.Text()), iterations: scramIterations, oldIterations: info.Iterations}
-		if salt, _ := protocol.Tag(&info.UnknownTags, protocol.TagSalt); len(salt) > 0 {
-			slot.salt, slot.iterations = salt, info.Iterations
+		old, exists := stored[int8(m)]
+		slot := passwordSlot{Hashing: old, mechanism: m, oldIterations: old.Iterations}
+		if len(old.Salt) == 0 {
+			slot.Hashing = client.Hashing{Salt: []byte(rand.Text()), Iterations: scramIterations}
 		}
 		if exists || slices.Contains(wanted, m) {
 			slots = append(slots, slot)
@@ -213,11 +196,11 @@ func passwordSlots(ctx context.Context, cc *clusterClient, name string, wanted [
 
 // set stores a password in the slot.
 func (p passwordSlot) set(ctx context.Context, cc *clusterClient, name, password string) error {
-	salted, err := sasl.ScramMechanism(p.mechanism).SaltedPassword(password, p.salt, int(p.iterations))
+	salted, err := sasl.ScramMechanism(p.mechanism).SaltedPassword(password, p.Salt, int(p.Iterations))
 	if err != nil {
 		return err
 	}
-	set := kadm.UpsertSCRAM{User: name, Mechanism: p.mechanism, Iterations: p.iterations, Salt: p.salt, SaltedPassword: salted}
+	set := kadm.UpsertSCRAM{User: name, Mechanism: p.mechanism, Iterations: p.Iterations, Salt: p.Salt, SaltedPassword: salted}
 	return alterUser(ctx, cc, name, nil, []kadm.UpsertSCRAM{set})
 }
 

@@ -19,7 +19,7 @@ func planUserAdd(ctx context.Context, cc *clusterClient, name string, slots []pa
 	}
 	part := command.NewPart("user", name, "could log in")
 	for _, slot := range slots {
-		change := command.Change{What: slot.mechanism.String(), New: new(fmt.Sprintf("the new password, hashed %d times", slot.iterations))}
+		change := command.Change{What: slot.mechanism.String(), New: new(fmt.Sprintf("the new password, hashed %d times", slot.Iterations))}
 		if slot.oldIterations > 0 {
 			change.Old = new(fmt.Sprintf("a password, hashed %d times", slot.oldIterations))
 		}

@@ -247,8 +247,7 @@ var allowed = []rule{
 	{"client/connflags", []string{"client", "security/clientconfig"}},
 	{"client/cli", []string{
 		"client", "client/command", "client/connflags", "client/records", "client/recordtext", "client/schemas", "internal/health",
-		"client/verify", "protocol", "protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig",
-		"security/sasl",
+		"client/verify", "protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig", "security/sasl",
 	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},
