@@ -55,9 +55,9 @@ func (c *changingCA) use(store, file string) {
 	c.t.Helper()
 	var all []controller.ConfigAlteration
 	for _, id := range c.ids {
-		all = append(all, controller.ConfigAlteration{Resource: metadata.BrokerResource(fmt.Sprint(id)), Changes: []controller.ConfigChange{{
-			Name: "listener.name.controller.ssl." + store + ".location", Op: controller.ConfigSet, Value: withID(id, []string{c.dir + "/" + file})[0],
-		}}})
+		pair := withID(id, []string{"listener.name.controller.ssl." + store + ".location", c.dir + "/" + file})
+		changes := []controller.ConfigChange{{Name: pair[0], Op: controller.ConfigSet, Value: pair[1]}}
+		all = append(all, controller.ConfigAlteration{Resource: metadata.BrokerResource(fmt.Sprint(id)), Changes: changes})
 	}
 	waitFor(c.t, "the change of the "+store, func() bool {
 		return slices.ContainsFunc(c.nodes, func(b *Broker) bool {
@@ -149,7 +149,8 @@ func TestReconciledStoresKeepTheirClients(t *testing.T) {
 	t.Parallel()
 	ca, dir := certificatestest.New(t, "Ours"), t.TempDir()
 	own, alice, revoked := ca.Issue(t, "broker1", nil, "127.0.0.1"), ca.Issue(t, "alice", nil), ca.Revoke(t, ca.Issue(t, "eve", nil))
-	settings := append(withID(1, withTLS(t, ca, 1)), "log.dirs", t.TempDir(), "ssl.crl.location", certificatestest.File(t, dir, "crl", revoked))
+	settings := append(withID(1, withTLS(t, ca, 1)), "log.dirs", t.TempDir(),
+		"ssl.crl.location", certificatestest.File(t, dir, "crl", revoked))
 	pair, _ := tls.X509KeyPair([]byte(alice.Certificate), []byte(alice.Key))
 	for range 2 {
 		b, stop := startNode(t, 1, settings...)

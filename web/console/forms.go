@@ -165,7 +165,7 @@ var forms = []*form{
 		about: "You enter the password in the next step. The cluster stores only its hash.",
 		fields: []field{
 			{name: "user", label: "Name", required: true},
-			{name: "mechanism", label: "Mechanisms", kind: choiceField, help: "The password also replaces those that the user has for other mechanisms.",
+			{name: "mechanism", label: "Mechanisms", kind: choiceField, help: "The user's other mechanisms get the password too.",
 				options: []option{{"", "SCRAM-SHA-256 and SCRAM-SHA-512"},
 					{"scram-sha-256", "SCRAM-SHA-256 only"}, {"scram-sha-512", "SCRAM-SHA-512 only"}}},
 		},
