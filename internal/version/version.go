@@ -4,7 +4,7 @@ package version
 import "runtime/debug"
 
 // Number is the release that this code is, or will be. It is a variable only so that release/build.sh can set it.
-var Number = "0.9.0"
+var Number = "0.10.0"
 
 // Commit returns the abbreviated commit of the build, or "" if the build had no git checkout. modified is true if the
 // checkout had uncommitted changes.
