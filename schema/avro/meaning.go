@@ -16,10 +16,16 @@ type meaning struct {
 // stated returns the meaning that the attributes of a type or field state, whether or not it fits the type.
 func stated(o value) meaning {
 	own := meaning{o.get("logicalType").text(), digits(o.get("scale")), digits(o.get("precision"))}
+	if !slices.ContainsFunc(logicalHosts, func(n node) bool { return n.takes(own.logical) }) { // it must not hide connect.name
+		own.logical = ""
+	}
 	parameters := o.get("connect.parameters")
 	scale, _ := strconv.Atoi(parameters.get("scale").text()) // it may be negative
 	return own.or(meaning{connectMeaning(o.get("connect.name").text()), scale, digits(parameters.get("connect.decimal.precision"))})
 }
+
+// logicalHosts has a type for each logical type.
+var logicalHosts = []node{{kind: "int"}, {kind: "long"}, {kind: "bytes"}, {kind: "string"}, {kind: "fixed", size: 12}}
 
 // connectMeaning translates the names of Kafka Connect and Debezium for values that have a unit.
 func connectMeaning(name string) string {
@@ -78,7 +84,8 @@ func (n *node) meaning() meaning {
 func keepsMeaning(r, w *node) bool {
 	reader, writer := r.meaning(), w.meaning()
 	fits := reader.precision == 0 || reader.precision >= writer.precision
-	return reader.logical == writer.logical && reader.scale == writer.scale && fits
+	widened := w.kind == "int" && r.kind == "long" && r.stated == w.stated && writer.logical == "" // the meaning now fits its type
+	return widened || (reader.logical == writer.logical && reader.scale == writer.scale && fits)
 }
 
 // typeOf returns the type of a field, with the meaning that is stated beside it.
@@ -89,7 +96,7 @@ func (c *resolver) elementsOf(n *node) *node { return c.inherit(n.elements, n.st
 
 // inherit returns n, or a copy with the meaning of what encloses it, because other fields may share the node.
 func (c *resolver) inherit(n *node, outer meaning) *node {
-	if outer == (meaning{}) || n.kind == "record" || n.kind == "enum" {
+	if outer == (meaning{}) || n.kind == "record" || n.kind == "enum" || c.steps < 0 {
 		return n
 	}
 	c.steps -= pairSteps + len(n.branches)

@@ -27,7 +27,8 @@ func TestMeaningCountsWhereverItIsStated(t *testing.T) {
 			{"long", connect("Timestamp") + "," + millis, ""}, {"long", debezium("Timestamp"), ""}, {"long", "", debezium("Timestamp")},
 		},
 		{{"long", micros, ""}, {"long", "", micros}, {"long", debezium("MicroTimestamp"), ""}},
-		{{"long", `"logicalType":"timestamp-nanos"`, ""}, {"long", debezium("NanoTimestamp"), ""}},
+		{{"long", `"logicalType":"timestamp-nanos"`, ""}, {"long", debezium("NanoTimestamp"), ""},
+			{"long", `"logicalType":"timestamp",` + debezium("NanoTimestamp"), ""}},
 		{{"int", `"logicalType":"date"`, ""}, {"int", connect("Date"), ""}, {"int", debezium("Date"), ""}},
 		{{"int", `"logicalType":"time-millis"`, ""}, {"int", connect("Time"), ""}, {"int", debezium("Time"), ""}},
 		{{"long", `"logicalType":"time-micros"`, ""}, {"long", debezium("MicroTime"), ""}},
@@ -71,5 +72,22 @@ func TestMeaningOnAFieldStaysWithThatField(t *testing.T) {
 	// Readers ignore the attribute there, and so does the decoder.
 	if got := mustParse(t, record(`{"name":"f","type":"int","logicalType":"date"}`)).root.fields[0].node.logical; got != "" {
 		t.Errorf("the field is shown as a %s", got)
+	}
+}
+
+func TestWiderTypeKeepsItsStatedMeaning(t *testing.T) {
+	field := func(kind string) string {
+		return record(`{"name":"f","type":"` + kind + `","logicalType":"timestamp-millis"}`)
+	}
+	if reasons, err := mustParse(t, field("long")).Check(mustParse(t, field("int")), format.Strict); reasons != nil || err != nil {
+		t.Errorf("%v, %v", reasons, err)
+	}
+}
+
+// Each field that names a large union would copy it.
+func TestSpentComparisonCopiesNothing(t *testing.T) {
+	union := &node{kind: "union", branches: []*node{{kind: "long"}}}
+	if c := (resolver{steps: -1}); c.inherit(union, meaning{logical: "date"}) != union {
+		t.Error("the union was copied")
 	}
 }
