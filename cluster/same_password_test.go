@@ -91,3 +91,37 @@ func TestEndedSessionLosesAndRepeatsNothing(t *testing.T) {
 		})
 	}
 }
+
+// After its session has ended, a client with a quota sends more than that allows. It is served only if its password may be unchanged.
+func TestEndedSessionAndRecordsWithoutAcks(t *testing.T) {
+	t.Parallel()
+	const records = 20
+	for name, change := range map[string]struct {
+		password, salt string
+		stored         int64
+	}{"a new salt": {"1", "other salt", records}, "a new password": {"2", "salt", 0}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b, _ := startNode(t, 1, withSASL()...)
+			admin := client(t, b, adminLogin)
+			createTopic(t, admin, "t", 1, nil)
+			_, err := kadm.NewClient(admin).AlterClientQuotas(testContext(t), []kadm.AlterClientQuotaEntry{{
+				Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("bob")}},
+				Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1}},
+			}})
+			must(t, err)
+			setSalted(t, admin, sasl.SHA256, "bob", "1", "salt")
+			c := logInRaw(t, b, scram.Auth{User: "bob", Pass: "1"})
+			if setSalted(t, admin, sasl.SHA256, "bob", change.password, change.salt); !c.ended() {
+				t.Fatal("the session goes on")
+			}
+			for i := range int32(records) {
+				c.send(i, produceRequest(t, "t", 0, time.Minute, "sent once"))
+			}
+			waitFor(t, "the close", func() bool { return b.front.Closed()["removed_user"] == 1 })
+			if p, _ := b.replicas.Partition("t", 0); p.Log().LogEndOffset() != change.stored {
+				t.Errorf("%d records are stored, want %d", p.Log().LogEndOffset(), change.stored)
+			}
+		})
+	}
+}

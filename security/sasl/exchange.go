@@ -37,8 +37,8 @@ type Identity struct {
 	Token bool
 	// ScramName is the user name or token id of a SCRAM login, and "" for other mechanisms.
 	ScramName string
-	// StoredKey is that of the credential that a SCRAM login has matched.
-	StoredKey string
+	// Salt and StoredKey are those of the credential that a SCRAM login has matched.
+	Salt, StoredKey string
 	// Expires is when the client's credential expires, or zero if it never does.
 	Expires time.Time
 }

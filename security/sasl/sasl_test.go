@@ -90,7 +90,7 @@ func TestClientsLogIn(t *testing.T) {
 	} {
 		who, err := talk(t, c.client, c.server)
 		if s, ok := c.server.(*scramServer); ok {
-			c.want.StoredKey = string(s.credential.StoredKey)
+			c.want.Salt, c.want.StoredKey = string(s.credential.Salt), string(s.credential.StoredKey)
 		}
 		if err != nil || *who != c.want {
 			t.Errorf("%s: %+v, %v, want %+v", c.name, who, err, c.want)

@@ -118,7 +118,7 @@ func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 	case !right:
 		return nil, nil, refuse("wrong password for user %q", s.identity.User)
 	}
-	s.identity.StoredKey = string(s.credential.StoredKey)
+	s.identity.Salt, s.identity.StoredKey = string(s.credential.Salt), string(s.credential.StoredKey)
 	signature := s.mechanism.hmac(s.credential.ServerKey, signed)
 	return bytes.Join([][]byte{[]byte("v="), base64.StdEncoding.AppendEncode(nil, signature)}, nil), &s.identity, nil
 }

@@ -167,7 +167,7 @@ var forms = []*form{
 			{name: "user", label: "Name", required: true},
 			{name: "mechanism", label: "Mechanisms", kind: choiceField, help: "The user's other mechanisms get the password too.",
 				options: []option{{"", "SCRAM-SHA-256 and SCRAM-SHA-512"},
-					{"scram-sha-256", "SCRAM-SHA-256 only"}, {"scram-sha-512", "SCRAM-SHA-512 only"}}},
+					{"scram-sha-256", "SCRAM-SHA-256"}, {"scram-sha-512", "SCRAM-SHA-512"}}},
 		},
 		line: func(in input) (flags, args []string) { return in.flags("mechanism"), []string{in.get("user")} },
 		next: func(input) string { return "/users" },

@@ -79,8 +79,8 @@ type conn struct {
 	throttle throttle
 	login    *pendingLogin // nil after authentication, or if none is required
 	refused  error         // copy of Session.Announced for the loop, because a worker may be using the session
-	// dismissed means that the client's credential has ended; see dismiss.
-	dismissed bool
+	// dismissal is set when the client's credential has ended.
+	dismissal dismissal
 }
 
 // noRequest is an invalid API key that means no request has arrived yet.
@@ -270,7 +270,7 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 		x.Close(err)
 		return
 	}
-	if k.dismissed && !isOneWay(&k.header, body) {
+	if k.drops(body) {
 		x.NoResponse()
 		return
 	}

@@ -32,12 +32,12 @@ func (x *requestContext) pause() {
 	}
 }
 
-// delay holds nr until the throttle time ends. It returns false if that time has passed or the broker
-// is shutting down. Call it from Request.
+// delay holds nr until the throttle time ends. It returns false if that time has passed, or the broker or the
+// connection is about to end. Call it from Request.
 func (f *connHandler) delay(nr *netio.Request, k *conn) bool {
 	loop := nr.Conn().Loop()
 	wait := k.throttle.until.Sub(loop.Now())
-	if wait <= 0 || f.broker.Stopping.Load() {
+	if wait <= 0 || f.broker.Stopping.Load() || k.dismissal != notDismissed {
 		k.throttle.until = time.Time{}
 		return false
 	}

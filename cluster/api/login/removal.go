@@ -24,7 +24,7 @@ type storedLogin struct {
 	metadata.Login
 	since     int64
 	mechanism sasl.ScramMechanism
-	key       string // sasl.Identity.StoredKey
+	salt, key string // from sasl.Identity
 }
 
 // Remove makes the logins in progress with these users and tokens fail. The caller must then close the connections whose sessions
@@ -55,6 +55,16 @@ func (r *Removal) Ends(s *Session) bool {
 	return stored.Token || !ok || string(now.StoredKey) != stored.key
 }
 
+// MayBeUnchanged reports whether the password of a session that Ends may still be right, because only a new salt hides it.
+func (r *Removal) MayBeUnchanged(s *Session) bool {
+	stored := s.stored.Load()
+	if stored == nil || stored.Token {
+		return false
+	}
+	now, ok := r.image.ScramCredential(stored.Name, int8(stored.mechanism))
+	return ok && string(now.Salt) != stored.salt
+}
+
 // track exposes a completed login to later removals, and fails if one may have overtaken it. A login with the password in the node's
 // settings is not exposed, so that a wrong change does not cut the nodes apart. That password ends with a restart.
 func (s *Session) track(who *sasl.Identity) error {
@@ -62,7 +72,7 @@ func (s *Session) track(who *sasl.Identity) error {
 		return nil
 	}
 	m, _ := sasl.ScramByName(s.mechanism.name)
-	s.stored.Store(&storedLogin{metadata.Login{Name: who.ScramName, Token: who.Token}, s.since, m, who.StoredKey})
+	s.stored.Store(&storedLogin{metadata.Login{Name: who.ScramName, Token: who.Token}, s.since, m, who.Salt, who.StoredKey})
 	configured := !who.Token && s.mechanism.isConfigured(who.ScramName)
 	if r := s.logins.removal.Load(); r != nil && (r.Ends(s) || s.since < r.previous) {
 		return fmt.Errorf("%w: passwords were changed during the login", ErrUndecided)
