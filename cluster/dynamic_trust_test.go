@@ -29,7 +29,7 @@ type changingCA struct {
 }
 
 func newChangingCA(t *testing.T, roles ...string) *changingCA {
-	c := &changingCA{old: certificatestest.New(t, "Old"), next: certificatestest.New(t, "Next"), dir: t.TempDir()}
+	c := &changingCA{old: certificatestest.NewOlder(t, "Old"), next: certificatestest.New(t, "Next"), dir: t.TempDir()}
 	c.restartable = newRestartable(t, "PLAINTEXT", roles,
 		"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.client.auth", "required",
 		"ssl.keystore.type", "PEM", "ssl.keystore.location", c.dir+"/%d", "controlled.shutdown.enable", "false",
@@ -125,6 +125,37 @@ func TestStartingControllerRefusesRemovedCA(t *testing.T) {
 			if !early.respondsToVersions() || c.nodes[0].front.Closed()["revoked_certificate"] > 0 {
 				t.Error("a valid connection was closed")
 			}
+		})
+	}
+}
+
+func TestStartingControllerJudgesItsFilesByTheirCA(t *testing.T) {
+	t.Parallel()
+	for name, whileDown := range map[string]func(*changingCA){
+		"its stale key store is renewed from the old CA": func(c *changingCA) {
+			c.use("truststore", "next")
+			c.stop(c.ids...)
+			c.issue(c.old, 1, "1", time.Minute)
+		},
+		"it has missed the removal, which its files have": func(c *changingCA) {
+			c.stop(1)
+			c.use("truststore", "next")
+			c.stop(2, 3)
+			c.set(1, "ssl.keystore.location", c.dir+"/next-1", "ssl.truststore.location", c.dir+"/next")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newChangingCA(t, "controller", "controller", "controller")
+			c.use("truststore", "both")
+			c.use("keystore", "next-%d")
+			whileDown(c)
+			_, started := c.startInBackground(1)
+			if _, served := c.connect(1, c.old); served {
+				t.Error("a certificate of the removed CA is accepted")
+			}
+			c.start(2, 3)
+			started()
 		})
 	}
 }

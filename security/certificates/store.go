@@ -319,31 +319,6 @@ func (s *Store) Configure(cfg *Config) error {
 	return s.configure(cfg)
 }
 
-// Resume is Configure for the dynamic settings that a starting node had when it stopped. It ignores them if they are outdated: the
-// node has since got a certificate that they do not trust. Otherwise a node that has missed a change of CA could never join again.
-func (s *Store) Resume(cfg *Config) error {
-	if s.outdates(cfg) {
-		s.options.Logger.Warn("the stored dynamic settings do not trust this node's certificate: using its files until it has the metadata",
-			"for", s.options.Name)
-		return nil
-	}
-	return s.Configure(cfg)
-}
-
-// outdates reports whether the certificate in use is not trusted by cfg, although cfg has no newer one.
-func (s *Store) outdates(cfg *Config) bool {
-	c := s.current.Load()
-	if c.own == nil || cfg.checkRegular() != nil {
-		return false
-	}
-	stored, err := s.read(cfg)
-	if err != nil || stored.own == nil || cfg.Keys.StandIn {
-		return false
-	}
-	noNewer := c.own.Leaf.Equal(stored.own.Leaf) || c.own.Leaf.NotBefore.After(stored.own.Leaf.NotBefore)
-	return noNewer && c.checkPeers(stored, s.options.Uses, s.options.Clock.Now()) != nil
-}
-
 // configure applies cfg, or keeps it in s.wanted. The caller holds s.mu.
 func (s *Store) configure(cfg *Config) error {
 	defer s.noteTrust(cfg)

@@ -36,6 +36,15 @@ func New(t testing.TB, name string) *Authority {
 	return new(Authority).Sub(t, name, template(name).NotAfter)
 }
 
+// NewOlder makes an authority that is older than those of New.
+func NewOlder(t testing.TB, name string) *Authority {
+	t.Helper()
+	a := New(t, name)
+	a.issuer.NotBefore = a.issuer.NotBefore.AddDate(-1, 0, 0)
+	a.Certificate = a.Certify(t, a, a.issuer.NotAfter)
+	return a
+}
+
 // Sub makes an intermediate authority, or a root if a is the zero value.
 func (a *Authority) Sub(t testing.TB, name string, until time.Time) *Authority {
 	t.Helper()
