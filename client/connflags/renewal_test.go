@@ -51,6 +51,8 @@ func TestRenewedCertificateIsUsed(t *testing.T) {
 	}
 	for _, args := range [][]string{
 		{"--tls-ca", trust, "--tls-cert", keys}, {"--command-config", file("")}, {"--command-config", file("schema.registry.")},
+		{"--command-config", certificatestest.File(t, dir, "librdkafka",
+			"security.protocol=SSL\nssl.ca.location="+trust+"\nssl.certificate.location="+keys+"\nssl.key.location="+keys+"\n")},
 	} {
 		certificatestest.File(t, dir, "keys", first.Key, first.Certificate)
 		var flags Flags

@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"strconv"
@@ -34,9 +35,9 @@ type Connection struct {
 	// Others holds the settings that concern neither the connection nor a schema registry, such as client.id.
 	Others map[string]string
 
-	tls            func(host string) *tls.Config // nil without TLS
-	skipVerify     bool                          // any certificate of a broker is accepted
-	user, password string                        // empty unless Login uses a password
+	tls            TLSFor // nil without TLS
+	skipVerify     bool   // any certificate of a broker is accepted
+	user, password string // empty unless Login uses a password
 }
 
 // Load reads a properties file. environ has the format of os.Environ, and supplies ${env:NAME} and
@@ -157,20 +158,14 @@ func (s settings) connection() (*Connection, error) {
 		return nil, s.errorAt(protocolKey, fmt.Errorf("%s is %q; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", protocolKey, protocol))
 	}
 	if strings.HasSuffix(protocol, "SSL") {
-		if err := s.translateTLS(""); err != nil {
+		var err error
+		if c.tls, err = s.renewingTLS("", settings.brokerTLS); err != nil {
 			return nil, err
 		}
 		const verifyKey = "enable.ssl.certificate.verification"
 		if verify, err := strconv.ParseBool(s.text(verifyKey, "true")); err == nil {
 			c.skipVerify = !verify
 			delete(s.entries, verifyKey)
-		}
-		cfg, err := certificates.Read(s.get)
-		if err == nil {
-			c.tls, err = openTLS(cfg)
-		}
-		if invalid, ok := errors.AsType[*certificates.SettingError](err); ok {
-			return nil, s.errorAt(invalid.Key, err)
 		}
 	}
 	if strings.HasPrefix(protocol, "SASL") {
@@ -181,18 +176,41 @@ func (s settings) connection() (*Connection, error) {
 	return c, nil
 }
 
-// openTLS reads a client's stores, and returns the configuration for a connection to a host. It reads the files again when they have
-// changed, because a connection ends with its certificate.
-func openTLS(cfg *certificates.Config) (func(host string) *tls.Config, error) {
-	cfg.AllowDNChange, cfg.AllowSANChange = true, true // these protect only a listener
+// renewingTLS returns the result of open, which translates and reads the TLS settings with a prefix. Later calls get a copy of the
+// settings as they were.
+func (s settings) renewingTLS(prefix string, open func(settings) (TLSFor, error)) (TLSFor, error) {
+	var files []string
+	for _, store := range []string{"keystore", "truststore", "key", "certificate", "ca"} {
+		files = append(files, s.text(prefix+"ssl."+store+".location", ""))
+	}
+	untranslated := maps.Clone(s.entries)
+	return Renewing(files, func() (TLSFor, error) {
+		defer func() { s.entries = maps.Clone(untranslated) }()
+		return open(s)
+	})
+}
+
+func (s settings) brokerTLS() (TLSFor, error) {
+	if err := s.translateTLS(""); err != nil {
+		return nil, err
+	}
+	config, err := openStores(certificates.Read(s.get))
+	if invalid, ok := errors.AsType[*certificates.SettingError](err); ok {
+		return nil, s.errorAt(invalid.Key, err)
+	}
+	return config, err
+}
+
+// openStores takes the results of certificates.Read.
+func openStores(cfg *certificates.Config, err error) (TLSFor, error) {
+	if err != nil {
+		return nil, err
+	}
 	store, err := certificates.Open(cfg, certificates.Options{})
 	if err != nil {
 		return nil, err
 	}
-	return func(host string) *tls.Config {
-		store.Refresh()
-		return store.Client(host)
-	}, nil
+	return store.Client, nil
 }
 
 // login sets c.Login from sasl.jaas.config, or the section KafkaClient of the JAAS file, or else librdkafka's keys.
@@ -254,7 +272,7 @@ func (c *Connection) Dial(d *net.Dialer) func(ctx context.Context, network, addr
 }
 
 // DialTLS returns a dial function that asks for the configuration of each connection.
-func DialTLS(d *net.Dialer, config func(host string) *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
+func DialTLS(d *net.Dialer, config TLSFor) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		host, _, err := net.SplitHostPort(addr)
 		if err != nil {

@@ -75,7 +75,11 @@ func (s settings) translateTLS(prefix string) error {
 		case s.rename(from+".pem", to):
 			s.set(store+"type", "PEM")
 		case s.rename(from+".location", to):
-			text, err := readPEM(s.text(to, ""))
+			path := s.text(to, "")
+			text, err := readPEM(path)
+			if err == nil && text == "" { // it would count as a setting that is absent
+				err = fmt.Errorf("the file %s is empty", path)
+			}
 			if err != nil {
 				return s.errorAt(to, err)
 			}

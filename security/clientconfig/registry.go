@@ -36,13 +36,13 @@ func LoadRegistry(path string, environ []string) (*Registry, error) {
 		return nil, err
 	}
 	r := &Registry{URL: s.text(registryPrefix+"url", ""), SASLUser: broker.user, SASLPassword: broker.password, BrokerTLS: broker.tls}
-	if r.TLS, err = s.registryTLS(); err != nil {
+	if r.TLS, err = s.renewingTLS(registryPrefix, settings.registryTLS); err != nil {
 		return nil, err
 	}
 	return r, s.registryLogin(r)
 }
 
-func (s settings) registryTLS() (func(host string) *tls.Config, error) {
+func (s settings) registryTLS() (TLSFor, error) {
 	if err := s.translateTLS(registryPrefix); err != nil {
 		return nil, err
 	}
@@ -55,10 +55,7 @@ func (s settings) registryTLS() (func(host string) *tls.Config, error) {
 	if !given {
 		return nil, nil
 	}
-	var config func(host string) *tls.Config
-	if err == nil {
-		config, err = openTLS(cfg)
-	}
+	config, err := openStores(cfg, err)
 	if invalid, ok := errors.AsType[*certificates.SettingError](err); ok {
 		return nil, s.errorAt(registryPrefix+invalid.Key, fmt.Errorf("%s%w", registryPrefix, err))
 	}
