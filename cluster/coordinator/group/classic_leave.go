@@ -64,6 +64,7 @@ func (s *shard) leave(ev *coordinator.Event, g *classicGroup, l *kmsg.LeaveGroup
 	s.log.Info("member leaves", "group", g.id, "member", m.id, "reason", leaveReason(l))
 	s.failJoin(ev, g, m, "", protocol.UnknownMemberID)
 	s.failSync(ev, m, protocol.UnknownMemberID)
+	s.memberLeaves(g.id, len(g.members))
 	g.remove(m.id)
 	return protocol.None
 }

@@ -181,6 +181,7 @@ func (s *shard) sessionExpired(ev *coordinator.Event, g *classicGroup, m *member
 	s.metrics.SessionsExpired.Add(1)
 	s.failJoin(ev, g, m, "", protocol.UnknownMemberID)
 	s.failSync(ev, m, protocol.UnknownMemberID)
+	s.memberLeaves(g.id, len(g.members))
 	g.remove(m.id)
 	switch g.state {
 	case stateStable, stateCompletingRebalance:

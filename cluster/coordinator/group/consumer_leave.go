@@ -60,6 +60,7 @@ func (s *shard) parkConsumer(ev *coordinator.Event, g *consumerGroup, m *consume
 // removeConsumer removes a member. The other members are affected when the target assignment is
 // next computed.
 func (s *shard) removeConsumer(ev *coordinator.Event, g *consumerGroup, m *consumerMember) error {
+	s.memberLeaves(g.id, len(g.members))
 	if s.mayDowngrade(g, m) && s.downgrade(ev, g, m) {
 		return nil
 	}

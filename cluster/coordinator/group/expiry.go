@@ -24,7 +24,7 @@ func (s *shard) expire(ev *coordinator.Event, ids []string, kept *keptOffsets) {
 	n := min(len(ids), maxGroupsPerExpiryStep)
 	for _, id := range ids[:n] {
 		if g := s.groups[id]; g != nil {
-			s.storeAllStarts(ev, id)
+			s.reviewStarts(ev, id)
 			s.warnOfExpiry(id, s.expireGroup(ev, id, g, kept))
 		}
 	}
@@ -33,7 +33,7 @@ func (s *shard) expire(ev *coordinator.Event, ids []string, kept *keptOffsets) {
 		return
 	}
 	if len(kept.groups) > 0 {
-		s.cfg.Timer.After(delayBetweenExpirySteps, func() { s.reviewKept(kept) })
+		s.cfg.Timer.After(delayBetweenExpirySteps, func() { s.owner.reviewKept(kept) })
 	}
 	s.scheduleExpiry(ev)
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
+	"time"
 
 	"kserver/cluster/coordinator"
 	"kserver/cluster/coordinator/group/assign"
@@ -14,11 +16,45 @@ import (
 // auto.offset.reset=latest would skip what is produced before it discovers the partition.
 //
 // The coordinator stores these offsets when it learns of the new partitions. It misses that moment while it loads, so it
-// also looks for evidence: each offset notes how many partitions the group has accounted for, and a member's assignment
-// shows how many there were. Until the offsets are stored, OffsetFetch answers as if they were.
+// also looks for evidence: each offset notes how many partitions the group has accounted for, and an assignment may end where
+// the topic once ended. Until the offsets are stored, OffsetFetch answers as if they were.
+//
+// They are not stored for a group without an offset in the topic. It may never commit one, and would then repeat the partition at each
+// start. It gets that answer until it commits, or has had time to take the partition.
+
+// timeToTake is how long a member may need to ask for the offset in a partition that it is assigned.
+const timeToTake = time.Minute
+
+// grownTopics holds the partition counts from which this process has seen topics grow. It is safe for concurrent use.
+type grownTopics struct {
+	mu   sync.Mutex
+	from map[[16]byte][]int32
+}
+
+func (g *grownTopics) note(topic [16]byte, from int32) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.from == nil {
+		g.from = map[[16]byte][]int32{}
+	}
+	g.from[topic] = append(g.from[topic], from)
+}
+
+func (g *grownTopics) has(topic [16]byte, from int32) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Contains(g.from[topic], from)
+}
+
+func (g *grownTopics) forget(topic [16]byte) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.from, topic)
+}
 
 // PartitionsAdded gives the groups that read a topic their offsets in its new partitions, which begin at the index from.
 func (c *Coordinator) PartitionsAdded(topic TopicInfo, from int32) {
+	c.grown.note(topic.ID, from)
 	for _, p := range c.runtime.Partitions() {
 		c.resume(p, func(ev *coordinator.Event, s *shard) { s.partitionsAdded(ev, topic, from) }, ignoreRefusal)
 	}
@@ -79,8 +115,10 @@ func (s *shard) accounted(id string, topic TopicInfo) (n int32) {
 
 // startAfterLoad stores the offsets in the partitions that were added to a group's topics while it had no coordinator.
 func (s *shard) startAfterLoad(ev *coordinator.Event, id string) {
+	partial := s.classic(id) != nil // its leader need not assign all partitions
 	for topicID, end := range s.assignedEnds(s.groups[id]) {
-		if topic, ok := s.cfg.Topics.TopicByID(topicID); ok && end < topic.Partitions {
+		topic, _ := s.cfg.Topics.TopicByID(topicID)
+		if end < topic.Partitions && (!partial || s.owner.grown.has(topicID, end)) {
 			s.noteUnstarted(id, topic.Name, end)
 		}
 	}
@@ -128,7 +166,11 @@ func (s *shard) storeAllStarts(ev *coordinator.Event, id string) {
 
 // storeStarts stores a group's offsets in the new partitions of a topic. If that fails, the next expiry check tries again.
 func (s *shard) storeStarts(ev *coordinator.Event, id string, topic TopicInfo) {
-	if records := s.startRecords(id, topic, ev.NowMs()); len(records) > 0 {
+	own := s.ownOffsets(id, topic, s.cfg.Mirroring(topic.Name))
+	if len(own) == 0 && topic.Partitions > 0 {
+		return
+	}
+	if records := s.startRecords(id, topic, own); len(records) > 0 {
 		if s.admit(id, s.cfg.MaxGrowthBytes, "offsets for further partitions") != nil {
 			return
 		}
@@ -137,17 +179,44 @@ func (s *shard) storeStarts(ev *coordinator.Event, id string, topic TopicInfo) {
 			return
 		}
 	}
-	if delete(s.unstarted[id], topic.Name); len(s.unstarted[id]) == 0 {
+	s.forgetUnstarted(id, topic.Name)
+}
+
+func (s *shard) forgetUnstarted(id, topic string) {
+	if delete(s.unstarted[id], topic); len(s.unstarted[id]) == 0 {
 		delete(s.unstarted, id)
+	}
+}
+
+// reviewStarts is the part of the expiry check that concerns the new partitions of a group.
+func (s *shard) reviewStarts(ev *coordinator.Event, id string) {
+	if s.storeAllStarts(ev, id); s.unstarted[id] != nil {
+		ends := s.assignedEnds(s.groups[id])
+		ev.After(timeToTake, func(*coordinator.Event) { s.forgetTaken(id, ends) })
+	}
+}
+
+// memberLeaves must be called before a member is removed from a group that has the given number.
+func (s *shard) memberLeaves(id string, members int) {
+	if members == 1 && s.unstarted[id] != nil {
+		s.forgetTaken(id, s.assignedEnds(s.groups[id]))
+	}
+}
+
+// forgetTaken ends the starts of a group in the topics in which it has no offset, and was assigned the last partition.
+func (s *shard) forgetTaken(id string, assignedEnds map[[16]byte]int32) {
+	for topicID, end := range assignedEnds {
+		if topic, _ := s.cfg.Topics.TopicByID(topicID); end >= topic.Partitions && len(s.offsets[id][topic.Name]) == 0 {
+			s.forgetUnstarted(id, topic.Name)
+		}
 	}
 }
 
 // startRecords returns the records of storeStarts. They also renew the group's other offsets in the topic, so that these account
 // for the new partitions, and an offset that is deleted later stays deleted.
-func (s *shard) startRecords(id string, topic TopicInfo, nowMs int64) (records []coordinator.Record) {
-	own := s.ownOffsets(id, topic, s.cfg.Mirroring(topic.Name))
+func (s *shard) startRecords(id string, topic TopicInfo, own map[int32]*committedOffset) (records []coordinator.Record) {
 	from := s.accounted(id, topic)
-	if isReader := len(own) > 0 || s.unstarted[id][topic.Name] > 0; !isReader || from >= topic.Partitions {
+	if from >= topic.Partitions {
 		return nil
 	}
 	add := func(p int32, o committedOffset) {
@@ -159,7 +228,7 @@ func (s *shard) startRecords(id string, topic TopicInfo, nowMs int64) (records [
 	for _, o := range own {
 		lastCommitMs = max(lastCommitMs, o.commitMs)
 	}
-	start := committedOffset{leaderEpoch: -1, commitMs: cmp.Or(lastCommitMs, nowMs), expireMs: noTimestamp, topicID: topic.ID}
+	start := committedOffset{leaderEpoch: -1, commitMs: lastCommitMs, expireMs: noTimestamp, topicID: topic.ID}
 	for p := from; p < topic.Partitions; p++ {
 		if o := s.offsets[id].get(topic.Name, p); o == nil || o.isOfOther(topic.ID) {
 			add(p, start)
