@@ -252,3 +252,16 @@ func TestInspectTieredLog(t *testing.T) {
 	check(t, vfs.WriteFile(mem, "/data/t-0/"+ondisk.RemotePartFile, []byte("damaged")))
 	expect(ondisk.RemotePartFile + " " + string(Repairable))
 }
+
+func TestInspectFindsAMissingSegmentAfterTheMark(t *testing.T) {
+	mem := inspectedDir(t, false)
+	segments := mustInspect(t, mem, true).Partitions[0].Segments
+	check(t, vfs.WriteFile(mem, "/data/t-0/"+ondisk.NoGapsName(0), nil))
+	if found := problems(mustInspect(t, mem, true)); found != nil {
+		t.Fatal(found)
+	}
+	check(t, mem.Remove("/data/t-0/"+ondisk.OffsetFileName(segments[1].BaseOffset)+ondisk.LogSuffix))
+	if found := problems(mustInspect(t, mem, true)); len(found) != 1 || found[0] != " "+string(Damage) {
+		t.Errorf("found %q", found)
+	}
+}

@@ -3,6 +3,7 @@ package inspect
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
@@ -84,6 +85,9 @@ func (in inspector) inspect(p *Partition) {
 	}
 	in.topicID()
 	in.segments(files.Bases)
+	if in.verify && len(files.NoGaps) > 0 {
+		in.gaps(slices.Max(files.NoGaps))
+	}
 	in.starts(files.RemotePart)
 	if p.LogEndOffset < p.RecoveryPoint {
 		in.problem("", -1, Damage, "the log ends at %d, below its recovery point %d: durable records are missing",
@@ -91,6 +95,17 @@ func (in inspector) inspect(p *Partition) {
 	}
 	in.epochs()
 	in.snapshots(files.Snapshots)
+}
+
+// gaps reports the segments that are missing after the one at the offset from; see ondisk.NoGapsName.
+func (in inspector) gaps(from int64) {
+	for i := 1; i < len(in.p.Segments); i++ {
+		s, next := in.p.Segments[i-1], in.p.Segments[i].BaseOffset
+		end := max(s.endOffset, s.BaseOffset)
+		if s.BaseOffset >= from && max(end, in.p.LogStartOffset) < next && !in.gapAllowed(s.BaseOffset, next) {
+			in.problem("", -1, Damage, "no segment has the offsets from %d to %d", end, next-1)
+		}
+	}
 }
 
 // starts sets both start offsets, as the next startup will.

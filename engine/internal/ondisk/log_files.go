@@ -39,7 +39,7 @@ func ListLogFiles(fsys vfs.FS, dir string) (files LogFiles, err error) {
 			files.TxnBases = append(files.TxnBases, base)
 		} else if base, ok := ParseOffsetFileName(e.Name, ContiguousSuffix); ok {
 			files.Contiguous = append(files.Contiguous, base)
-		} else if digits, ok := strings.CutPrefix(e.Name, noGapsPrefix); ok {
+		} else if digits, ok := strings.CutPrefix(e.Name, noGapsFile); ok {
 			if base, ok := ParseOffsetFileName(digits, ""); ok {
 				files.NoGaps = append(files.NoGaps, base)
 			}

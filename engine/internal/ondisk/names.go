@@ -61,12 +61,12 @@ const (
 	ContiguousSuffix = ".contiguous"
 )
 
-// noGapsPrefix and a base offset name an empty file: from that segment on, a compacted log has been seen to have no gap between two
+// noGapsFile, followed by a base offset, names an empty file: from that segment on, a compacted log has been seen to have no gap between two
 // segments. The name does not begin with the offset, so that it is not lost together with that segment's files.
-const noGapsPrefix = "no-gaps-from-"
+const noGapsFile = "no-gaps-from-"
 
 // NoGapsName returns the name of that file.
-func NoGapsName(base int64) string { return noGapsPrefix + OffsetFileName(base) }
+func NoGapsName(base int64) string { return noGapsFile + OffsetFileName(base) }
 
 // TxnChecksumsFile holds checksums for a partition's transaction indexes. Kafka's index format has no
 // checksum and cannot reveal a missing entry, which would make consumers treat aborted records as

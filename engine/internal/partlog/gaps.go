@@ -12,7 +12,7 @@ import (
 
 // Each of our segments begins where the previous one ends, even after compaction, which keeps the header of a segment's last batch.
 // So a gap between two segments means that a file is missing. Kafka does leave such gaps in a compacted log, and any log may once
-// have been Kafka's. A compacted log therefore has a mark (ondisk.NoGapsPrefix): the segment from which it was seen to have none.
+// have been Kafka's. A compacted log therefore has a mark (ondisk.NoGapsName): the segment from which it was seen to have none.
 //
 //	set      by a roll, at the active segment, and by checkGaps
 //	lowered  by checkGaps, as far as the segments are contiguous
@@ -100,12 +100,12 @@ func endsAt(s, next *segment.Segment) (end int64, contiguous bool, err error) {
 }
 
 // lostStart returns ErrCorrupt if the segments from the checkpointed start up to the first one cannot have been deleted on purpose.
-func (l *Log) lostStart(start int64) error {
-	first, cfg := l.segments[0], l.cfg.Load()
-	if !cfg.Compact || cfg.Delete || max(start, l.noGapsFrom.Load()) >= first.Base {
+// It must not look at the segments, which a load may be replacing.
+func (l *Log) lostStart(start, first int64) error {
+	if cfg := l.cfg.Load(); !cfg.Compact || cfg.Delete || max(start, l.noGapsFrom.Load()) >= first {
 		return nil
 	}
-	return fmt.Errorf("%w: the log starts at offset %d, but its first segment is %s", ErrCorrupt, start, first.Path())
+	return fmt.Errorf("%w: the log starts at offset %d, but its first segment begins at %d", ErrCorrupt, start, first)
 }
 
 // raiseNoGaps moves the mark to the i-th segment if it is below that, and reports whether it was. appendMu is held.

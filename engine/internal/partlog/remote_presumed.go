@@ -18,7 +18,7 @@ import "kserver/engine/internal/ondisk"
 // The log is being loaded, and its leader epochs are not yet trimmed.
 func (l loader) missingPart(start int64) *ondisk.RemotePart {
 	first := l.segments[0].Base
-	gone := l.cfg.Load().untiered() && l.lostStart(start) == nil
+	gone := l.cfg.Load().untiered() && l.lostStart(start, first) == nil
 	if start >= first || l.tier.remote() != nil || gone {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (l *Log) presumeRemote() error {
 	if cfg.provisional || part == nil {
 		return nil
 	}
-	if err := l.lostStart(part.Start); err != nil {
+	if err := l.lostStart(part.Start, part.End); err != nil {
 		return err
 	}
 	defer l.tier.forgetMissing() // last, so that orderedStart never returns the first segment's offset
