@@ -58,6 +58,9 @@ func (q *question) watch() {
 		case q.s.answers.Load() != before:
 			q.watch()
 		default:
+			tp := q.r.TopicPartition()
+			q.s.cfg.Logger.Warn("the store does not answer: serving an empty partition without asking the bucket for its records",
+				"topic", tp.Topic, "partition", tp.Partition)
 			q.s.local.Post(func() { q.decide(false) })
 		}
 	})
