@@ -174,3 +174,30 @@ func TestEmptyPartitionsServeWhileTheStoreIsDown(t *testing.T) {
 		})
 	}
 }
+
+func TestFirstRetentionOfAProtectedTopicDeletesNothing(t *testing.T) {
+	t.Parallel()
+	ctx, nodes := testContext(t), startNodes(t, 1)
+	cl := client(t, nodes[0])
+	admin, week := kadm.NewClient(cl), new("604800000")
+	_, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "topic.policy.protected", Value: new("protected*")}})
+	must(t, err)
+	starts := map[string]int64{"protected-own": 0, "protected-inherits": 0, "other": 1}
+	for topic := range starts {
+		createOnNodes(t, nodes, cl, topic, 1, 1, nil)
+		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Timestamp: time.Now().AddDate(0, 0, -30)}).FirstErr())
+	}
+	own, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: week}}, "protected-own")
+	must(t, err)
+	must(t, own[0].Err)
+	all, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: week}})
+	must(t, err)
+	must(t, all[0].Err)
+	awaitMetadata(t, nodes)
+	must(t, nodes[0].logs.RunRetention())
+	for topic, want := range starts {
+		if got := logOf(t, nodes[0], topic).LogStartOffset(); got != want {
+			t.Errorf("%s starts at %d", topic, got)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/internal/retention"
 	"kserver/protocol"
 )
 
@@ -34,6 +35,7 @@ func (l *link) planSettings(want *metadata.MirrorTopic, local *metadata.Topic, t
 		maps.Copy(own, l.Settings.Configs)
 	}
 	want.Configs, want.Settings = maps.Clone(theirs.mirrored), metadata.MirrorSettings{Raised: map[string]string{}}
+	want.Settings.UnsetRetention = theirs.origins[retention.Ms] == configs.SourceDefault
 	for _, key := range configs.MirroredKeys {
 		if theirs.inherits(key) && want.Name != protocol.SchemasTopic {
 			want.Settings.Inherited = append(want.Settings.Inherited, key)

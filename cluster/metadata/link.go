@@ -182,13 +182,15 @@ func (m *MetadataImage) MirrorRemoval(t *Topic) (records []Record) {
 type MirrorSettings struct {
 	// Inherited lists the keys whose values the source's topic has from its brokers.
 	Inherited []string `json:"inherited,omitempty"`
+	// UnsetRetention means that nobody has set the retention at the source, where it may therefore count from the append.
+	UnsetRetention bool `json:"unset_retention,omitempty"`
 	// Raised holds the settings of durability that the link has given it. Any other value is the operator's.
 	Raised map[string]string `json:"raised,omitempty"`
 }
 
 // Equal reports whether both say the same.
 func (s MirrorSettings) Equal(other MirrorSettings) bool {
-	return slices.Equal(s.Inherited, other.Inherited) && maps.Equal(s.Raised, other.Raised)
+	return slices.Equal(s.Inherited, other.Inherited) && s.UnsetRetention == other.UnsetRetention && maps.Equal(s.Raised, other.Raised)
 }
 
 // Record returns the record that stores s.

@@ -20,7 +20,7 @@ func TestNotesAreStable(t *testing.T) {
 		NodeStateRecord(1, NodeInMaintenance), NodeStateRecord(2, NodeDraining), HeldBackRecord(3, true),
 		DamageRecord(ReplicaID{id, 3}, &DamageNote{}), DamageRecord(ReplicaID{id, 4}, &DamageNote{Repairing: true, Epoch: 5}),
 		UncleanElectionRecord(id, 8), RetentionHeldRecord(topic, time.UnixMilli(3)), RestoredRecords(topic.ID, []int64{1, 2})[0],
-		RestoredRecords(topic.ID, make([]int64, 1001))[1],
+		RestoredRecords(topic.ID, make([]int64, 1001))[1], FromAppendRecord(topic.ID, time.UnixMilli(3)),
 	}, m.BeginTimeline(topic.ID), m.SetMoveNote(id, MoveNote{Rate: 1, Dirs: map[int32]UUID{2: topic.ID}, Rebuilt: []int32{2}})) {
 		c := r.(*ConfigRecord)
 		fmt.Fprintf(&got, "\n%d %s %s=%s;", c.Resource.Type, c.Resource.Name, c.Name, *c.Value)
@@ -45,6 +45,7 @@ func TestNotesAreStable(t *testing.T) {
 127 ID retention.held=3 9;
 127 ID restored.ends=1,2;
 127 ID restored.ends.1=0;
+127 ID retention.from.append=604800003;
 127 store timeline.0=ID ;
 127 moves ID/2={"rate":1,"dirs":{"2":"ID"},"rebuilt":[2]};`, "ID", "AQAAAAAAAAAAAAAAAAAAAA")
 	if got.String() != want {
@@ -60,7 +61,7 @@ func TestLinkNotesAreStable(t *testing.T) {
 	for _, r := range []Record{
 		l.Record(), Mirror{id, "c", id, "sealing", true, 3, 4, 5, 6}.Record(id), CutRecords(id, []Cut{{1, 2, 3, 4, 0, 0}})[0],
 		CutRecords(id, []Cut{{Start: 5}})[1], CutRecords(id, []Cut{{Exposed: -1}})[1],
-		MirrorSettings{[]string{"a"}, map[string]string{"b": "c"}}.Record(id),
+		MirrorSettings{[]string{"a"}, true, map[string]string{"b": "c"}}.Record(id),
 		MirrorCurrentRecord(id, 7), MirrorFailureRecord(PartitionID{id, 2}, "why"), NewImage("").PromotedBy(&l).Set("t", ""),
 		MirrorEndsRecords(id, []int64{8, 9})[0],
 		NewImage("").MergeMirrorHistories(&Topic{ID: id, Partitions: make([]*Partition, 2)}, map[int32]MirrorHistory{1: {1, 2, 3, 4, 5, 6}})[0],
@@ -75,7 +76,7 @@ ID mirror={"link":"ID","source_cluster":"c","source_id":"ID","state":"sealing","
 ID mirror.cuts=1,2,3,4;
 ID mirror.starts=5;
 ID mirror.exposed=-1;
-ID mirror.settings={"inherited":["a"],"raised":{"b":"c"}};
+ID mirror.settings={"inherited":["a"],"unset_retention":true,"raised":{"b":"c"}};
 ID mirror.current=7;
 ID mirror.failure.2=why;
 link.ID t=;

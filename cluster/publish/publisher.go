@@ -200,6 +200,7 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
 	cfg.Log.RetentionHeldUntil = p.retentionHeldUntil(image, t, cfg.Log.RetentionMs)
 	p.cfg.Minimum.Load().Raise(&cfg.Log, t.Configs)
+	cfg.Log.FromAppendUntil = image.FromAppendUntil(t.ID, cfg.Log.RetentionMs)
 	backupOnly := image.HasDefaultBackup(t)
 	if backupOnly { // the disks have all its records, so the segments in the bucket can go without consent
 		cfg.Log.LocalRetentionMs, cfg.Log.LocalRetentionBytes, cfg.DeleteOnDisable = -1, -1, true

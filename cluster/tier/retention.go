@@ -174,7 +174,7 @@ func (l *leader) expired(segments []manifest.Segment) int {
 	}
 	for i, s := range segments {
 		newest := s.Uploaded
-		if s.MaxTimestamp >= 0 && !cfg.CountsFromAppend() { // the upload is the only bound of the append that the bucket has
+		if s.MaxTimestamp >= 0 && !cfg.CountsFromAppend(now) { // the upload is the only bound of the append that the bucket has
 			newest = min(newest, s.MaxTimestamp)
 		}
 		tooOld := maxMs >= 0 && now-newest > maxMs

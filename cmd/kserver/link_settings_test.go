@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -10,6 +12,7 @@ import (
 
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/internal/testkit"
 )
 
 // expectOwnSettings fails unless a topic has exactly these settings of its own, as key=value in the order of the keys.
@@ -87,4 +90,42 @@ func TestMovedTopicInheritsWhatItInherited(t *testing.T) {
 	stop()
 	u.run(exitOK, words("link failover prod")...)
 	expectOwnSettings(t, to, "orders", "retention.ms=3600000000 segment.ms=604800000")
+}
+
+// The source keeps an old record because nobody has set its retention. The target's is set.
+func TestMovedTopicKeepsItsOldRecords(t *testing.T) {
+	t.Parallel()
+	from, _ := startNode(t)
+	source := user{t, []string{cli.EnvBootstrap + "=" + from}}
+	to, _ := startNode(t, configs.FlagSetting("log.retention.hours", "168"), configs.FlagSetting("log.retention.check.interval.ms", "10"),
+		configs.FlagSetting("log.initial.task.delay.ms", "0"))
+	u := user{t, []string{cli.EnvBootstrap + "=" + to}}
+	old := u.file(fmt.Sprintf(`{"timestamp":%d,"value":"old"}`, time.Now().AddDate(0, 0, -30).UnixMilli()))
+	source.run(exitOK, words("topic create orders")...)
+	source.run(exitOK, words("produce orders --input json --file "+old)...)
+	u.run(exitOK, words("link create prod --source "+from+" --topics orders")...)
+	u.awaitMirrored(1)
+	u.run(exitOK, words("link promote prod")...)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(to))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	start := func(topic string) int64 {
+		listed, _ := kadm.NewClient(cl).ListStartOffsets(t.Context(), topic)
+		return listed[topic][0].Offset
+	}
+	for _, topic := range []string{"a", "b"} { // two of them prove that a whole check has run
+		u.run(exitOK, "topic", "create", topic)
+		u.run(exitOK, words("produce "+topic+" --input json --file "+old)...)
+		testkit.Slow.Eventually(t, "retention", func() error {
+			if at := start(topic); at != 1 {
+				return fmt.Errorf("%s starts at %d", topic, at)
+			}
+			return nil
+		})
+	}
+	if start("orders") != 0 {
+		t.Error("the promotion has deleted the record")
+	}
 }

@@ -83,7 +83,7 @@ func (c *Controller) planConfigs(image *metadata.MetadataImage, alterations []Co
 			records = append(records, changes...)
 		}
 	}
-	return results, records
+	return results, append(guard.KeepOldRecords(c.cfg.Clock.Now()), records...)
 }
 
 // planSettings validates the changes to one resource and returns their records. Unchanged configs get no record.

@@ -228,6 +228,9 @@ func (c *Controller) planMirrorSteps(image *metadata.MetadataImage, l *metadata.
 			}
 			records = append(append(records, metadata.CutRecords(t.ID, s.Cuts)...), image.PromotedBy(l).Set(t.Name, ""))
 		case operations.MirrorPromoted:
+			if image.MirrorSettings(t.ID).UnsetRetention { // this cluster's retention may be set
+				records = append(records, metadata.FromAppendRecord(t.ID, c.cfg.Clock.Now()))
+			}
 			for _, key := range s.Unset {
 				records = append(records, &metadata.ConfigRecord{Resource: metadata.TopicResource(t.Name), Name: key})
 			}

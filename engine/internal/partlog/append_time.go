@@ -16,10 +16,8 @@ const backdateAfterMs = 60_000
 
 // AppendedMs returns the time that a follower should pass to Writer.Backdate with the range's records, or 0 if the present will do.
 func (r *Range) AppendedMs() int64 {
-	if !r.log.cfg.Load().CountsFromAppend() {
-		return 0
-	}
-	if ms := r.segment.AppendedMs(); r.log.env.NowMs()-ms >= backdateAfterMs {
+	now := r.log.env.NowMs()
+	if ms := r.segment.AppendedMs(); now-ms >= backdateAfterMs && r.log.cfg.Load().CountsFromAppend(now) {
 		return ms
 	}
 	return 0

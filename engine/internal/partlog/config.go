@@ -26,6 +26,8 @@ type LogConfig struct {
 
 	// RetentionFromAppend means that nobody has set RetentionMs. It then counts from the later of a record's timestamp and its append.
 	RetentionFromAppend bool
+	// FromAppendUntil is the time before which RetentionMs counts so although it is set, in Unix milliseconds.
+	FromAppendUntil int64
 	// RetentionHeldUntil is the time before which RetentionMs does not apply, in Unix milliseconds. A restore sets it.
 	RetentionHeldUntil int64
 	// Mirror limits retention to the records that another cluster has deleted; see Log.SetSourceStart.
@@ -75,7 +77,9 @@ func (c *LogConfig) RetentionMsAt(now int64) int64 {
 
 // CountsFromAppend reports whether the age of a record counts from its append, if that is later than its timestamp. A mirror
 // follows its source instead.
-func (c *LogConfig) CountsFromAppend() bool { return c.Delete && c.RetentionFromAppend && !c.Mirror }
+func (c *LogConfig) CountsFromAppend(now int64) bool {
+	return c.Delete && (c.RetentionFromAppend || now < c.FromAppendUntil) && !c.Mirror
+}
 
 // untiered reports whether the topic is known not to use tiered storage.
 func (c *LogConfig) untiered() bool { return !c.Tiered && !c.provisional }

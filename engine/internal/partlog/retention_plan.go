@@ -45,7 +45,7 @@ func (r retention) plan(uploaded, upTo int64) (plan retentionPlan, err error) {
 		maxMs = -1
 	}
 	since := (*segment.Segment).RetentionTimestamp
-	if cfg.CountsFromAppend() {
+	if cfg.CountsFromAppend(now) {
 		since, plan.seal = r.timestampOrAppend, r.outlivesTimestamps(cfg, now)
 	}
 	plan.deletable, err = r.pastLimits(0, min(upTo, l.RetentionEnd()), now, maxMs, maxBytes, since)
