@@ -18,7 +18,7 @@ import (
 var keysOfClients = strings.Fields(`
 	enable.metrics.push group.instance.id group.protocol isolation.level processing.guarantee sasl.mechanism security.protocol
 	batch.size linger.ms transactional.id transaction.timeout.ms bootstrap.servers socket.timeout.ms client.rack
-	client.id fetch.min.bytes max.partition.fetch.bytes fetch.max.wait.ms partitioner.rack.aware
+	client.id fetch.min.bytes max.partition.fetch.bytes fetch.max.wait.ms partitioner.rack.aware auto.offset.reset
 	auto.register.schemas normalize.schemas propagate.schema.tags
 	basic.auth.credentials.source basic.auth.user.info bearer.auth.token schema.registry.ssl.truststore.location schema.registry.url`)
 
@@ -32,7 +32,7 @@ var keysOfSubscriptions = []string{"interval.ms"}
 
 // lookAlikes are not keys: they are filters of the console, values of the Helm chart, topics, a key of Kafka 3, and librdkafka's.
 var lookAlikes = []string{
-	"key.id", "header.source", "recovery.number", "dlq.jobs", "main.checkpoints.internal", "message.format.version",
+	"key.id", "header.source", "recovery.number", "dlq.jobs", "main.checkpoints.internal", "message.format.version", "connect.name",
 	"sasl.mechanisms", "sasl.username", "sasl.password", "ssl.ca.location", "enable.ssl.certificate.verification",
 }
 
