@@ -36,7 +36,6 @@ type Coordinator struct {
 	partitions atomic.Int32 // of __consumer_offsets
 	// droppingOldest is set while dropOldest runs.
 	droppingOldest atomic.Bool
-	grown          grownTopics
 }
 
 // New returns a coordinator that owns no partitions yet; see Load.
@@ -70,7 +69,7 @@ func New(cfg Config) (*Coordinator, error) {
 
 func (c *Coordinator) newState(partition int32) coordinator.State {
 	s := newShard(partition, &c.cfg, &c.metrics)
-	s.owner = c
+	s.reviewKept = c.reviewKept
 	return s
 }
 
@@ -104,9 +103,6 @@ func (c *Coordinator) RuntimeMetrics() *coordinator.Metrics { return c.runtime.M
 // shard that is loading misses the deletion. Its offsets stay until they expire, and their topic id
 // keeps them from applying to a new topic of the same name.
 func (c *Coordinator) TopicsDeleted(deleted []TopicInfo) {
-	for _, t := range deleted {
-		c.grown.forget(t.ID)
-	}
 	for _, p := range c.runtime.Partitions() {
 		c.resume(p, func(ev *coordinator.Event, s *shard) {
 			s.topicsDeleted(ev, deleted)

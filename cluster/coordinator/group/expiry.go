@@ -33,7 +33,7 @@ func (s *shard) expire(ev *coordinator.Event, ids []string, kept *keptOffsets) {
 		return
 	}
 	if len(kept.groups) > 0 {
-		s.cfg.Timer.After(delayBetweenExpirySteps, func() { s.owner.reviewKept(kept) })
+		s.cfg.Timer.After(delayBetweenExpirySteps, func() { s.reviewKept(kept) })
 	}
 	s.scheduleExpiry(ev)
 }

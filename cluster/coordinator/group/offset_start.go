@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"kserver/cluster/coordinator"
@@ -16,8 +15,8 @@ import (
 // auto.offset.reset=latest would skip what is produced before it discovers the partition.
 //
 // The coordinator stores these offsets when it learns of the new partitions. It misses that moment while it loads, so it
-// also looks for evidence: each offset notes how many partitions the group has accounted for, and an assignment may end where
-// the topic once ended. Until the offsets are stored, OffsetFetch answers as if they were.
+// also looks for evidence: each offset notes how many partitions the group has accounted for, and the members' assignments
+// show how many there were. Until the offsets are stored, OffsetFetch answers as if they were.
 //
 // They are not stored for a group without an offset in the topic. It may never commit one, and would then repeat the partition at each
 // start. It gets that answer until it commits, or has had time to take the partition.
@@ -25,36 +24,8 @@ import (
 // timeToTake is how long a member may need to ask for the offset in a partition that it is assigned.
 const timeToTake = time.Minute
 
-// grownTopics holds the partition counts from which this process has seen topics grow. It is safe for concurrent use.
-type grownTopics struct {
-	mu   sync.Mutex
-	from map[[16]byte][]int32
-}
-
-func (g *grownTopics) note(topic [16]byte, from int32) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.from == nil {
-		g.from = map[[16]byte][]int32{}
-	}
-	g.from[topic] = append(g.from[topic], from)
-}
-
-func (g *grownTopics) has(topic [16]byte, from int32) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return slices.Contains(g.from[topic], from)
-}
-
-func (g *grownTopics) forget(topic [16]byte) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.from, topic)
-}
-
 // PartitionsAdded gives the groups that read a topic their offsets in its new partitions, which begin at the index from.
 func (c *Coordinator) PartitionsAdded(topic TopicInfo, from int32) {
-	c.grown.note(topic.ID, from)
 	for _, p := range c.runtime.Partitions() {
 		c.resume(p, func(ev *coordinator.Event, s *shard) { s.partitionsAdded(ev, topic, from) }, ignoreRefusal)
 	}
@@ -115,10 +86,10 @@ func (s *shard) accounted(id string, topic TopicInfo) (n int32) {
 
 // startAfterLoad stores the offsets in the partitions that were added to a group's topics while it had no coordinator.
 func (s *shard) startAfterLoad(ev *coordinator.Event, id string) {
-	partial := s.classic(id) != nil // its leader need not assign all partitions
 	for topicID, end := range s.assignedEnds(s.groups[id]) {
 		topic, _ := s.cfg.Topics.TopicByID(topicID)
-		if end < topic.Partitions && (!partial || s.owner.grown.has(topicID, end)) {
+		// The leader of a classic group need not assign all partitions, so any offset is better evidence.
+		if end < topic.Partitions && (s.classic(id) == nil || len(s.offsets[id][topic.Name]) == 0) {
 			s.noteUnstarted(id, topic.Name, end)
 		}
 	}
@@ -220,7 +191,8 @@ func (s *shard) startRecords(id string, topic TopicInfo, own map[int32]*committe
 		return nil
 	}
 	add := func(p int32, o committedOffset) {
-		if o.accounted = topic.Partitions; !s.pending.hasOffset(id, topic.Name, p) { // this record would win over a pending one
+		o.accounted = topic.Partitions
+		if !s.pending.hasOffset(id, topic.Name, p) { // this record would win over a pending one
 			records = append(records, offsetRecord(id, topic.Name, p, &o))
 		}
 	}

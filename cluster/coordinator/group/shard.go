@@ -30,8 +30,8 @@ type shard struct {
 	pending  pendingOffsets
 	// unstarted holds the first new partition, by group and topic, until the group's offsets there are stored; see offset_start.go.
 	unstarted map[string]map[string]int32
-	// owner has what all shards share.
-	owner *Coordinator
+	// reviewKept is Coordinator.reviewKept.
+	reviewKept func(*keptOffsets)
 	// verifications holds the producers with in-flight requests to their transaction coordinator, by
 	// producer id.
 	verifications map[int64]*pendingVerification
