@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -29,7 +30,11 @@ type changingCA struct {
 }
 
 func newChangingCA(t *testing.T, roles ...string) *changingCA {
-	c := &changingCA{old: certificatestest.NewOlder(t, "Old"), next: certificatestest.New(t, "Next"), dir: t.TempDir()}
+	return changeCA(t, certificatestest.NewOlder(t, "Old"), certificatestest.New(t, "Next"), roles...)
+}
+
+func changeCA(t *testing.T, old, next *certificatestest.Authority, roles ...string) *changingCA {
+	c := &changingCA{old: old, next: next, dir: t.TempDir()}
 	c.restartable = newRestartable(t, "PLAINTEXT", roles,
 		"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.client.auth", "required",
 		"ssl.keystore.type", "PEM", "ssl.keystore.location", c.dir+"/%d", "controlled.shutdown.enable", "false",
@@ -158,6 +163,23 @@ func TestStartingControllerJudgesItsFilesByTheirCA(t *testing.T) {
 			started()
 		})
 	}
+}
+
+func TestStartingControllerAfterAMoveToAnOlderCA(t *testing.T) {
+	t.Parallel()
+	c := changeCA(t, certificatestest.New(t, "Own"), certificatestest.NewOlder(t, "Company"), "controller", "controller", "controller")
+	must(t, os.Chtimes(c.dir+"/old", time.Time{}, time.Now().Add(-time.Hour)))
+	c.use("truststore", "both")
+	c.use("keystore", "next-%d")
+	c.use("truststore", "next")
+	c.stop(c.ids...)
+	c.issue(c.old, 1, "1", time.Minute)
+	_, started := c.startInBackground(1)
+	if _, served := c.connect(1, c.old); served {
+		t.Fatal("a certificate of the removed CA is accepted")
+	}
+	c.start(2, 3)
+	started()
 }
 
 // The dynamic settings in the log of node 3 know only the old CA. It joins with a new certificate in its files.

@@ -2,6 +2,7 @@ package certificates
 
 import (
 	"crypto/x509"
+	"os"
 	"slices"
 )
 
@@ -20,7 +21,7 @@ func (s *Store) Resume(cfg *Config) error {
 // be renewed from the old CA, so the age of the node's own certificate does not show that.
 func (s *Store) isAheadOf(cfg *Config) bool {
 	c := s.current.Load()
-	if c.own == nil || len(c.trusted) == 0 || cfg.checkRegular() != nil || cfg.Keys.StandIn {
+	if c.own == nil || len(c.trusted) == 0 || cfg.checkRegular() != nil || cfg.Keys.StandIn || writtenBefore(c.cfg.Trust, cfg.Trust) {
 		return false
 	}
 	stored, err := s.read(cfg)
@@ -31,6 +32,13 @@ func (s *Store) isAheadOf(cfg *Config) bool {
 		return newest(c.trusted).NotBefore.After(newest(stored.trusted).NotBefore)
 	}
 	return len(c.trusted) < len(stored.trusted) && stored.trustsAll(c.trusted...) && c.trustsAll(newest(stored.trusted))
+}
+
+// writtenBefore reports whether both trust stores are files, and a is the older. A cluster may move to a CA that is older than its own.
+func writtenBefore(a, b Trust) bool {
+	first, errA := os.Stat(a.Location)
+	second, errB := os.Stat(b.Location)
+	return errA == nil && errB == nil && first.ModTime().Before(second.ModTime())
 }
 
 func (c *contents) trustsAll(authorities ...*x509.Certificate) bool {
