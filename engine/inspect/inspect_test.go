@@ -260,8 +260,10 @@ func TestInspectFindsAMissingSegmentAfterTheMark(t *testing.T) {
 	if found := problems(mustInspect(t, mem, true)); found != nil {
 		t.Fatal(found)
 	}
-	check(t, mem.Remove("/data/t-0/"+ondisk.OffsetFileName(segments[1].BaseOffset)+ondisk.LogSuffix))
-	if found := problems(mustInspect(t, mem, true)); len(found) != 1 || found[0] != " "+string(Damage) {
-		t.Errorf("found %q", found)
+	for _, s := range []Segment{segments[1], segments[0]} {
+		check(t, mem.Remove("/data/t-0/"+ondisk.OffsetFileName(s.BaseOffset)+ondisk.LogSuffix))
+		if found := problems(mustInspect(t, mem, true)); len(found) != 1 || found[0] != " "+string(Damage) {
+			t.Errorf("without the segment at %d: found %q", s.BaseOffset, found)
+		}
 	}
 }

@@ -86,7 +86,7 @@ func (in inspector) inspect(p *Partition) {
 	in.topicID()
 	in.segments(files.Bases)
 	if in.verify && len(files.NoGaps) > 0 {
-		in.gaps(slices.Max(files.NoGaps))
+		in.gaps(slices.Max(files.NoGaps), files.RemotePart)
 	}
 	in.starts(files.RemotePart)
 	if p.LogEndOffset < p.RecoveryPoint {
@@ -97,13 +97,19 @@ func (in inspector) inspect(p *Partition) {
 	in.snapshots(files.Snapshots)
 }
 
-// gaps reports the segments that are missing after the one at the offset from; see ondisk.NoGapsName.
-func (in inspector) gaps(from int64) {
+// gaps reports the segments that are missing from the offset from on; see ondisk.NoGapsName.
+func (in inspector) gaps(from int64, hasRemotePart bool) {
+	missing := func(start, end int64) {
+		in.problem("", -1, Damage, "no segment has the offsets from %d to %d", start, end-1)
+	}
+	if start := max(from, in.p.LogStartOffset); len(in.p.Segments) > 0 && start < in.p.Segments[0].BaseOffset && !hasRemotePart {
+		missing(start, in.p.Segments[0].BaseOffset)
+	}
 	for i := 1; i < len(in.p.Segments); i++ {
 		s, next := in.p.Segments[i-1], in.p.Segments[i].BaseOffset
 		end := max(s.endOffset, s.BaseOffset)
 		if s.BaseOffset >= from && max(end, in.p.LogStartOffset) < next && !in.gapAllowed(s.BaseOffset, next) {
-			in.problem("", -1, Damage, "no segment has the offsets from %d to %d", end, next-1)
+			missing(end, next)
 		}
 	}
 }

@@ -61,7 +61,7 @@ const (
 	ContiguousSuffix = ".contiguous"
 )
 
-// noGapsFile, followed by a base offset, names an empty file: from that segment on, a compacted log has been seen to have no gap between two
+// noGapsFile and a base offset name an empty file: from that segment on, a compacted log has been seen to have no gap between two
 // segments. The name does not begin with the offset, so that it is not lost together with that segment's files.
 const noGapsFile = "no-gaps-from-"
 
