@@ -15,7 +15,8 @@ func (c *catalogue) groups(src *Sources) {
 	refused := c.counter("group_memory_refusals_total", "Requests that were refused because the groups have used up their memory.")
 	offsets := c.gauge("group_offsets", "Committed offsets stored for the groups coordinated by this broker. Kafka: NumOffsets.")
 	commits := c.counter("group_offset_commits_total", "Offsets committed by groups. Kafka: OffsetCommitRate.")
-	expired := c.counter("group_offsets_expired_total", "Committed offsets that expired after offsets.retention.minutes without use. Kafka: OffsetExpirationRate.")
+	expired := c.counter("group_offsets_expired_total",
+		"Committed offsets that expired after offsets.retention.minutes without use. Kafka: OffsetExpirationRate.")
 	started := c.counter("group_rebalances_started_total", "Group rebalances started. Each rebalance interrupts the group's members.")
 	completed := c.counter("group_rebalances_completed_total", "Group rebalances completed. Kafka: CompletedRebalanceRate.")
 	sessions := c.counter("group_sessions_expired_total", "Members removed from their group because they sent no heartbeat within the session timeout.")
