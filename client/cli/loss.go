@@ -28,6 +28,11 @@ var defaultKeys = map[string]string{
 // unsetRetention is a key among the values that topics inherit. It is "true" if nobody has set their retention.ms.
 const unsetRetention = "retention.ms is unset"
 
+// isUnsetRetention reports whether a topic's setting is a retention.ms that nobody has set, which counts from the append.
+func isUnsetRetention(e configEntry) bool {
+	return e.Name == retention.Ms && e.source == kmsg.ConfigSourceDefaultConfig
+}
+
 // losses returns the records that a change of settings makes eligible for deletion. It never fails: what it cannot find out is
 // a loss of unknown size.
 func (cc *clusterClient) losses(r resource, change configChange) (losses []command.Loss) {
@@ -97,7 +102,7 @@ func (cc *clusterClient) topicLosses(ctx context.Context, name string, change co
 	for _, e := range entries {
 		if !e.own(kmsg.ConfigResourceTypeTopic) {
 			inherited[e.Name] = deref(e.Value)
-			if e.Name == retention.Ms && e.source == kmsg.ConfigSourceDefaultConfig {
+			if isUnsetRetention(e) {
 				inherited[unsetRetention] = "true"
 			}
 		} else if own[e.Name] = deref(e.Value); len(e.synonyms) > 1 {

@@ -52,7 +52,7 @@ func (cc *clusterClient) notAccepted(topic string, partition int32) error {
 	if err != nil {
 		return nil
 	}
-	minISR, _ := strconv.Atoi(topicConfig(ctx, cc, topic)["min.insync.replicas"])
+	minISR, _ := strconv.Atoi(configValues(topicConfig(ctx, cc, topic))["min.insync.replicas"])
 	var causes, elsewhere []string
 	wanted := kadm.TopicsSet{topic: nil}
 	for _, p := range details[topic].Partitions.Sorted() {
@@ -90,7 +90,7 @@ func (cc *clusterClient) notAccepted(topic string, partition int32) error {
 
 // notValid adds advice to the error INVALID_RECORD if the topic validates schemas.
 func (cc *clusterClient) notValid(topic string, err error) error {
-	config := topicConfig(cc.signals, cc, topic)
+	config := configValues(topicConfig(cc.signals, cc, topic))
 	var needs []string
 	for _, part := range []struct{ name, flag string }{{"key", "--key-schema"}, {"value", "--schema"}} {
 		if strings.EqualFold(config["confluent."+part.name+".schema.validation"], "true") {
@@ -109,22 +109,23 @@ func noteExpired(s *session, topic string, timestamp time.Time) {
 	if age < minCheckedAge {
 		return
 	}
-	config := topicConfig(s.signals, s.cluster, topic)
+	entries := topicConfig(s.signals, s.cluster, topic)
+	config := configValues(entries)
 	retention, err := strconv.ParseInt(config["retention.ms"], 10, 64)
-	if err == nil && retention >= 0 && age.Milliseconds() > retention &&
+	if err == nil && !slices.ContainsFunc(entries, isUnsetRetention) && retention >= 0 && age.Milliseconds() > retention &&
 		strings.Contains(config["cleanup.policy"], "delete") && config["message.timestamp.type"] == "CreateTime" {
 		s.out.note("a record has the timestamp %s, which is older than retention.ms of topic %s: it may be deleted at once",
 			timestamp.UTC().Format(time.RFC3339), topic)
 	}
 }
 
-// topicConfig returns the settings of a topic. The map is empty on failure: a producer may lack
+// topicConfig returns the settings of a topic. There are none on failure: a producer may lack
 // permission to read them.
-func topicConfig(ctx context.Context, cc *clusterClient, topic string) map[string]string {
+func topicConfig(ctx context.Context, cc *clusterClient, topic string) []configEntry {
 	ctx, cancel := cc.optional(ctx)
 	defer cancel()
 	entries, _ := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
-	return configValues(entries)
+	return entries
 }
 
 // maxMessageBytes returns the limit that a topic has, or would have if it were created now. It returns 0 if that is unknown.

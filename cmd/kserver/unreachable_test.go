@@ -60,8 +60,9 @@ func TestProduceWarnsOfExpiredRecords(t *testing.T) {
 	u, stop := serveWith(t, "log.dirs", t.TempDir())
 	defer stop()
 	u.run(exitOK, "topic", "create", "kept", "--config", "retention.ms=-1")
+	u.run(exitOK, "topic", "create", "week", "--config", "retention.ms=604800000")
 	old := u.file(`{"timestamp":"2020-01-02T03:04:05Z"}`)
-	for topic, warns := range map[string]bool{"kept": false, "week": true} {
+	for topic, warns := range map[string]bool{"kept": false, "week": true, "unset": false} {
 		if _, said := u.run(exitOK, "produce", topic, "-i", "json", "-f", old); strings.Contains(said, "older than retention.ms") != warns {
 			t.Errorf("topic %s: %q", topic, said)
 		}
