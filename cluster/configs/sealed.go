@@ -22,8 +22,11 @@ import (
 const sealedPrefix = "sealed.box:"
 
 // IsSecret reports whether a broker setting is a secret. Trusted certificates are not: a removed CA must stay removed even if
-// the secrets are lost.
+// the secrets are lost. Nor are the throttles, although Kafka hides their values.
 func IsSecret(key, value string) bool {
+	if dynamicTable.byName[key] != nil {
+		return IsSealed(key, value)
+	}
 	public := strings.HasSuffix(key, ".ssl.truststore.certificates") && value != "" && !strings.Contains(value, "PRIVATE KEY")
 	return MayBeSecret(key) && !public
 }

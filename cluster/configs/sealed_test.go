@@ -145,3 +145,10 @@ func TestAdviceOnLostSecretsIsWhole(t *testing.T) {
 		t.Errorf("%q", warnings)
 	}
 }
+
+func TestThrottleIsNoSecret(t *testing.T) {
+	const key = "follower.replication.throttled.rate"
+	if IsSecret(key, "1000") || !IsSecret(key, sealedPrefix+"stored") || !IsSecret("unknown.key", "1000") {
+		t.Error("only an unknown key, or a value that is stored sealed, is a secret")
+	}
+}
