@@ -150,7 +150,7 @@ func (w *walk) appendAsLeader(l *Log, p *modelPartition) error {
 	o := AppendOptions{LeaderEpoch: p.epoch}
 	if w.chance(2) {
 		o.Group = new(CommitGroup)
-		defer o.Group.CommitOn(nil, false) // a stepped manager has its own event loop
+		defer o.Group.CommitOn(nil) // a stepped manager has its own event loop
 	}
 	_, err := l.AppendAsLeader(b, o)
 	return w.appended(l, p, err)
@@ -167,7 +167,7 @@ func (w *walk) appendAsFollower(l *Log, p *modelPartition) error {
 	w.follow(l, p)
 	first := w.batch(p, l.LogEndOffset()+oneOf[int64](w, 0, 0, 3))
 	var g CommitGroup
-	defer g.CommitOn(nil, false)
+	defer g.CommitOn(nil)
 	batches := append(first, w.batch(p, first.NextOffset()+oneOf[int64](w, 0, 0, 3))...)
 	_, err := g.TryAppendAsFollower(l, batches, p.epoch)
 	if errors.Is(err, ErrWouldBlock) {

@@ -82,15 +82,6 @@ func (c *Conn) Loop() *Loop { return c.loop }
 // RemoteAddr is the peer's address. Any goroutine may call it.
 func (c *Conn) RemoteAddr() netip.AddrPort { return c.remote }
 
-// RoundTrip is the shortest round-trip time that TCP has measured on the connection, or 0 if it knows none. It costs a system call.
-func (c *Conn) RoundTrip() time.Duration {
-	info, err := unix.GetsockoptTCPInfo(c.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-	if err != nil {
-		return 0
-	}
-	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond // without a sample, the first is 2^32-1 and the second 0
-}
-
 // LocalAddr is the address the peer connected to. Any goroutine may call it.
 func (c *Conn) LocalAddr() netip.AddrPort { return c.local }
 

@@ -99,9 +99,6 @@ func (l *Loop) After(d time.Duration, f func()) *Timer {
 	return t
 }
 
-// PostAt is like Post, but f runs no earlier than t. With epoll, a loop that has no other event is up to a millisecond late.
-func (l *Loop) PostAt(t time.Time, f func()) { l.Post(func() { l.After(t.Sub(l.now), f) }) }
-
 // NewTimer returns a stopped timer for f, which can be started repeatedly. Any goroutine may call it.
 func (l *Loop) NewTimer(f func()) *Timer { return &Timer{loop: l, pos: -1, f: f} }
 

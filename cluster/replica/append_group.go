@@ -10,8 +10,6 @@ import "kserver/engine"
 type AppendGroup struct {
 	// Loop, if not nil, is the event loop that waits for the acknowledgements. It does the commit round itself.
 	Loop engine.EventLoop
-	// Delayable lets it wait a little for other appends; see package commitdelay.
-	Delayable bool
 
 	commits    engine.CommitGroup
 	replicated []*Partition // their followers are not signalled yet
@@ -37,7 +35,7 @@ func (g *AppendGroup) added(bytes int) {
 
 // Flush starts the commit and the replication of the appends so far. It does not block.
 func (g *AppendGroup) Flush() {
-	g.commits.CommitOn(g.Loop, g.Delayable)
+	g.commits.CommitOn(g.Loop)
 	for _, p := range g.replicated {
 		p.followers.Signal()
 	}

@@ -82,8 +82,8 @@ func (p Policy) afterSample(s sample) Policy {
 	return p
 }
 
-// Slow reports whether the device is like a cloud volume, and not like a local disk.
-func (p Policy) Slow() bool { return p.latency >= slowLatency }
+// slow reports whether the device is like a cloud volume, and not like a local disk.
+func (p Policy) slow() bool { return p.latency >= slowLatency }
 
 // latencyBytes returns the bytes that take as long to write as one latency, within limits.
 func (p Policy) latencyBytes(least int64) int64 {
@@ -109,7 +109,7 @@ func (p Policy) WorthAFrame(syncsSaved int, bytes int64) bool {
 // but take more operations, so there is only one while the device has a queue. A fast device gets a second one if several
 // threads share the work of a round: it would be idle during that work.
 func (p Policy) FramesInFlight(threads int) int {
-	if !p.Slow() {
+	if !p.slow() {
 		return min(threads, 2)
 	}
 	return min(1+p.calm/calmSamples, 1+int(p.latency/slowLatency), MaxFramesInFlight)
@@ -117,7 +117,7 @@ func (p Policy) FramesInFlight(threads int) int {
 
 // WritebackBytes returns how many bytes a journaled segment collects before they are written back, if a round adds so many.
 func (p Policy) WritebackBytes(perRound int64) int64 {
-	if p.away || p.Slow() {
+	if p.away || p.slow() {
 		return max(2*deviceWriteBytes, writebackRounds*perRound)
 	}
 	return max(minWritebackBytes, writebackRounds*perRound)
@@ -136,7 +136,7 @@ func (p Policy) Step() (syncs int, bytes int64) {
 // larger journal would only take longer to replay. A slow device also counts operations, and each sync takes about three small ones.
 func (p Policy) JournalBytes(logs int) int64 {
 	syncCosts := int64(8)
-	if p.Slow() {
+	if p.slow() {
 		syncCosts = 16
 	}
 	return int64(logs) * syncCosts * p.latencyBytes(MinSyncBytes)

@@ -15,7 +15,6 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/usage"
 	"kserver/cluster/configs"
-	"kserver/internal/commitdelay"
 	"kserver/internal/loglimit"
 	"kserver/netio"
 	"kserver/protocol"
@@ -75,7 +74,6 @@ type conn struct {
 	// waiting is the request that blocks the connection's next request, or nil.
 	waiting  *requestContext
 	order    order
-	producer commitdelay.Client
 	throttle throttle
 	login    *pendingLogin // nil after authentication, or if none is required
 	refused  error         // copy of Session.Announced for the loop, because a worker may be using the session
@@ -95,7 +93,6 @@ func (f *connHandler) Opened(c *netio.Conn) {
 		Principal: principal, Login: f.broker.Logins.Session(c.Listener()),
 	}}
 	k.header.Key = noRequest
-	k.producer.RoundTrip = c.RoundTrip()
 	c.Attachment = k
 	f.monitor.wake()
 	f.mu.Lock()
@@ -284,7 +281,6 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 	if api.Pipelined {
 		x.pipelined, x.delayed = true, delayed
 		k.order.pending++
-		x.req.Delayable = k.producer.Request(x.began, k.order.pending)
 		k.shard.times.BeginProduce(x.req, x.began) // no other request is pipelined
 		x.run(api)
 		if !x.done && !x.detached {

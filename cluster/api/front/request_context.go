@@ -216,7 +216,6 @@ func (x *requestContext) end(closed bool) bool {
 		x.conn.shard.times.Observe(x.req.Key, took)
 		if x.pipelined {
 			x.conn.shard.times.EndProduce(x.req, took)
-			x.conn.producer.Responded(x.began.Add(took))
 		}
 		x.req.CountUsage(x.size, x.nr.Response().Len(), closed)
 	}

@@ -348,7 +348,6 @@ func (d *delayedProduce) append() appendStop {
 	if len(d.resp.Topics) == 0 {
 		d.txnDenied = !d.mayTransact()
 		d.group.Loop = d.r.w.Loop()
-		d.group.Delayable = d.r.Delayable && d.req.TransactionID == nil // the end of a transaction waits for its records
 	}
 	for i := max(len(d.resp.Topics)-1, 0); i < len(topics); i++ {
 		rt := &topics[i]

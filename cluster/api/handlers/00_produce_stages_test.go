@@ -240,28 +240,3 @@ func BenchmarkProduce(b *testing.B) {
 		})
 	}
 }
-
-func TestWhichProducesMayDelayTheirCommit(t *testing.T) {
-	c := newStagesConn(t)
-	for _, tc := range []struct {
-		acks            int16
-		transaction     *string
-		delayable, want bool
-	}{
-		{acks: -1, delayable: true, want: true},
-		{acks: -1},
-		{acks: 0},
-		{acks: -1, delayable: true, transaction: new("id")},
-	} {
-		req := kmsg.ProduceRequest{Version: 9, Acks: tc.acks, TransactionID: tc.transaction}
-		r := NewRequest(protocol.RequestHeader{Version: req.Version}, req.AppendTo(nil), &c.client, c, slog.New(slog.DiscardHandler))
-		r.Delayable = tc.delayable
-		d := newProduce(c.b, r)
-		if err := d.decodeAgain(); err != nil {
-			t.Fatal(err)
-		}
-		if d.append(); d.group.Delayable != tc.want {
-			t.Errorf("%+v: got %v", tc, d.group.Delayable)
-		}
-	}
-}

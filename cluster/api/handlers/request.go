@@ -119,8 +119,6 @@ type Request struct {
 	Body []byte
 	// Client is shared by all requests of the connection.
 	Client *Client
-	// Delayable is set for a Produce request whose client does not wait for the response; see package commitdelay.
-	Delayable bool
 
 	Logger *slog.Logger
 	// Metrics counts the errors in the response. It may be nil.

@@ -186,7 +186,7 @@ func (f *fetcher) appendInGroup(part *partition, batches []byte) (engine.AppendI
 
 // commit asks for the commit round of the appends so far. It does not block.
 func (f *fetcher) commit() {
-	f.commits.CommitOn(f.loop, false)
+	f.commits.CommitOn(f.loop)
 	f.uncommitted = 0
 }
 

@@ -1,16 +1,12 @@
 package background
 
-import (
-	"io"
-	"time"
-)
+import "io"
 
 // EventLoop is a thread that never waits for the disk. It starts operations on files, and hears of their ends. netio.Loop documents
 // the methods.
 type EventLoop interface {
 	UseFiles(work, skipped func(), mayHang bool)
 	Submit(file interface{ Fd() int }, data []byte, position int64, done func(ran bool, err error))
-	PostAt(t time.Time, f func())
 }
 
 // steppedEventLoop is the EventLoop of a simulation.
@@ -32,6 +28,3 @@ func (e *steppedEventLoop) Submit(file interface{ Fd() int }, data []byte, posit
 		done(true, err)
 	})
 }
-
-// PostAt does not wait, because the simulation decides when work runs.
-func (e *steppedEventLoop) PostAt(_ time.Time, f func()) { e.work.Go(f) }

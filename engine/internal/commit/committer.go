@@ -8,7 +8,6 @@ import (
 
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/disk"
-	"kserver/internal/commitdelay"
 	"kserver/internal/histogram"
 )
 
@@ -39,10 +38,6 @@ type Committer struct {
 	helpers       map[background.EventLoop]*helper
 	asker         *helper   // the last to ask for a round
 	refusedAt     time.Time // see refusalRest
-	delayable     bool      // a request since the queue was taken was so
-	timing        commitdelay.Rounds
-	notBefore     time.Time // the earliest time for the next round; zero once a request cannot wait
-	timerRuns     bool      // on an event loop, until then
 	excluded      bool
 	stopped       bool
 

@@ -27,22 +27,14 @@ type helper struct {
 const refusalRest = time.Second
 
 // Ask has the committer's goroutine commit the queued work. It never blocks.
-func (c *Committer) Ask() { c.ask(nil, false) }
+func (c *Committer) Ask() { c.ask(nil) }
 
-// AskFrom is like Ask, but has an event loop do the round if that suits. The loop may be nil. With delayable, the round may wait for
-// more requests; see package commitdelay.
-func (c *Committer) AskFrom(loop background.EventLoop, delayable bool) {
-	c.ask(c.loop.EventLoop(loop), delayable)
-}
+// AskFrom is like Ask, but has an event loop do the round if that suits. The loop may be nil.
+func (c *Committer) AskFrom(loop background.EventLoop) { c.ask(c.loop.EventLoop(loop)) }
 
-func (c *Committer) ask(loop background.EventLoop, delayable bool) {
+func (c *Committer) ask(loop background.EventLoop) {
 	c.mu.Lock()
 	c.asker = c.helperLocked(loop)
-	if delayable && c.asker != nil {
-		c.delayable = true
-	} else {
-		c.notBefore = time.Time{}
-	}
 	c.mu.Unlock()
 	c.passOn()
 }
@@ -61,30 +53,17 @@ func (c *Committer) helperLocked(loop background.EventLoop) *helper {
 	return h
 }
 
-// passOn gives the next round to the thread that has asked for it, if it can begin. Otherwise the end of a running round will, or
-// that of the delay.
+// passOn gives the next round to the thread that has asked for it, if it can begin. Otherwise the end of a running round will.
 func (c *Committer) passOn() {
 	c.mu.Lock()
-	h, notBefore := c.asker, c.notBefore
-	startsTimer := h != nil && !c.timerRuns && len(c.queue) > 0 && c.isDelayedLocked()
-	c.timerRuns = c.timerRuns || startsTimer
-	due := !startsTimer && c.mayBeginLocked()
+	h, due := c.asker, c.mayBeginLocked()
 	if due && h != nil && !c.suitsLoopLocked() {
 		h = nil
 	}
 	c.mu.Unlock()
-	if startsTimer {
-		h.PostAt(notBefore, c.timerEnded)
-	} else if due {
+	if due {
 		c.call(h)
 	}
-}
-
-func (c *Committer) timerEnded() {
-	c.mu.Lock()
-	c.timerRuns = false
-	c.mu.Unlock()
-	c.passOn()
 }
 
 // call makes a thread look for work.
@@ -107,7 +86,7 @@ func (c *Committer) answer(h *helper, willing bool) {
 	c.mu.Lock()
 	h.called = false
 	if !willing && c.asker == h {
-		c.asker, c.notBefore = nil, time.Time{}
+		c.asker = nil
 	}
 	c.mu.Unlock()
 	for willing && (c.continueOldest(h) || c.begin(h)) {
@@ -148,11 +127,7 @@ func (c *Committer) ownTurn() (more bool) {
 }
 
 func (c *Committer) hasWorkLocked() bool {
-	return (len(c.queue) > 0 && !c.isDelayedLocked()) || len(c.invalidations) > 0 || c.journal.broken.Load()
-}
-
-func (c *Committer) isDelayedLocked() bool {
-	return !c.notBefore.IsZero() && !c.stopped && c.dir.Clock.Now().Before(c.notBefore)
+	return len(c.queue) > 0 || len(c.invalidations) > 0 || c.journal.broken.Load()
 }
 
 func (c *Committer) mayBeginLocked() bool {
@@ -195,9 +170,7 @@ func (c *Committer) begin(h *helper) bool {
 	leavesInFlight := h != nil || c.limitLocked() > 1
 	r.logs, c.queue = c.queue, r.logs[:0]
 	r.progress = progress{invalidations: c.invalidations, began: c.dir.Clock.Now(), threads: c.cfg.Threads(c.requests)}
-	delayable := c.delayable && !c.journal.policy().Slow() // on a slow device, requests share a round anyway
-	c.notBefore = c.timing.Began(r.began, c.requests, delayable)
-	c.invalidations, c.requests, c.delayable = nil, 0, false
+	c.invalidations, c.requests = nil, 0
 	for _, l := range r.logs {
 		l.queued = false
 	}

@@ -2,22 +2,19 @@ package commit
 
 import (
 	"io"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	"kserver/internal/clock"
-	"kserver/internal/commitdelay"
 	"kserver/internal/diskpolicy"
 )
 
 // testLoop is an event loop whose turns and completions the test runs.
 type testLoop struct {
-	unwilling, delayable bool
-	timer                func()
-	users                []func()
-	inFlight             []operation
+	unwilling bool
+	users     []func()
+	inFlight  []operation
 }
 
 type operation struct {
@@ -39,8 +36,6 @@ func (l *testLoop) Submit(file interface{ Fd() int }, data []byte, position int6
 	}
 	l.inFlight = append(l.inFlight, operation{run, done})
 }
-
-func (l *testLoop) PostAt(_ time.Time, f func()) { l.timer = f }
 
 func (l *testLoop) turn() {
 	for ; len(l.users) > 0; l.users = l.users[1:] {
@@ -66,7 +61,7 @@ func (b *bench) appendOn(loop *testLoop, bytes int64, logs ...*testLog) {
 		b.write(bytes, l)
 		b.Enqueue(&l.State)
 	}
-	b.ask(loop, loop.delayable)
+	b.ask(loop)
 	loop.turn()
 }
 
@@ -165,35 +160,4 @@ func TestExcludeFinishesALoopsRound(t *testing.T) {
 		b.Exclude()()
 		b.wantDurable("excluded", true, b.logs...)
 	})
-}
-
-func TestOnlyDelayableRoundsOnAFastDeviceWait(t *testing.T) {
-	for name, c := range map[string]struct {
-		latency time.Duration
-		then    func(*bench, *testLoop)
-		waits   bool
-	}{
-		"delayable":         {0, func(*bench, *testLoop) {}, true},
-		"a slow device":     {time.Millisecond, func(*bench, *testLoop) {}, false},
-		"urgent, other log": {0, func(b *bench, _ *testLoop) { b.append(80, b.logs[1]) }, false},
-		"urgent, same log":  {0, func(b *bench, _ *testLoop) { b.append(80, b.logs[0]) }, false},
-		"a follower":        {0, func(b *bench, l *testLoop) { b.AskFrom(l, false) }, false},
-		"a shutdown":        {0, func(b *bench, _ *testLoop) { b.must(b.Close()) }, false},
-		"an early timer":    {0, func(_ *bench, l *testLoop) { l.timer() }, true},
-		"the timer": {0, func(b *bench, l *testLoop) {
-			b.dir.Clock.(*clock.Manual).Advance(commitdelay.Interval)
-			l.timer()
-		}, false},
-	} {
-		b, loop := newBench(t, 2, 1<<20), &testLoop{delayable: true}
-		b.journal.device.Wrote(c.latency, 0)
-		b.appendOn(loop, 80, slices.Repeat(b.logs[:1], 100)...)
-		loop.end(succeed)
-		b.appendOn(loop, 80, b.logs[0])
-		c.then(b, loop)
-		loop.turn()
-		loop.end(succeed)
-		b.Step()
-		b.wantDurable(name, !c.waits, b.logs[0])
-	}
 }

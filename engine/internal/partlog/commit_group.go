@@ -51,9 +51,8 @@ func (g *CommitGroup) AppendRestored(l *Log, b []byte, leaderEpoch int32) error 
 func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Ask) }
 
 // CommitOn is like Commit, but an event loop does the rounds if that suits, which saves two hand-offs. The loop may be nil.
-// With delayable, it may first wait a little for other appends; see package commitdelay.
-func (g *CommitGroup) CommitOn(loop background.EventLoop, delayable bool) {
-	g.commit(func(c *commit.Committer) { c.AskFrom(loop, delayable) })
+func (g *CommitGroup) CommitOn(loop background.EventLoop) {
+	g.commit(func(c *commit.Committer) { c.AskFrom(loop) })
 }
 
 func (g *CommitGroup) commit(start func(*commit.Committer)) {

@@ -299,7 +299,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/dialect", "internal/commitdelay", "internal/diskpolicy", "internal/textfile", "internal/timespan",
+	"internal/retention", "internal/dialect", "internal/diskpolicy", "internal/textfile", "internal/timespan",
 	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
