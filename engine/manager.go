@@ -103,6 +103,7 @@ func (m *LogManager) initEnv() {
 	})
 	env.FS = m.fs
 	env.Pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, cfg.tailBytes(), env.Runner.NewGroup().Go)
+	env.Pool.KeepMarks(cfg.Warm, env.NowMs)
 	m.janitor = background.NewJanitor(env.Runner, cfg.Clock)
 	env.Janitor, env.Damage = m.janitor, &m.damage
 	env.Producers, env.MaxProducers = producer.NewBudget(cfg.MaxProducers, m.scheduleEviction), cfg.MaxProducers

@@ -3,6 +3,7 @@ package pagecache
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -17,6 +18,8 @@ type disk interface {
 	// absent reports whether a page of the range is missing from the page cache. It also returns
 	// true if the kernel cannot tell (before Linux 6.5). Unlike resident, it never starts a read.
 	absent(fd int, off, n int64) bool
+	// complete reports whether it is certain that no page of the range is missing. It never starts a read.
+	complete(fd int, off, n int64) bool
 	// load reads a range into the page cache and blocks until it is done. The range may extend past
 	// the end of the file.
 	load(fd int, off, n int64) error
@@ -42,6 +45,15 @@ func (kernel) drop(fd int, off, n int64) error { return Drop(fd, off, n) }
 func (kernel) absent(fd int, off, n int64) bool {
 	missing, known := missingPages(fd, off, n)
 	return missing || !known
+}
+
+func (kernel) complete(fd int, off, n int64) bool {
+	if missing, known := missingPages(fd, off, n); known {
+		return !missing
+	}
+	pages := wholePages(off, n)
+	states := pageStates(fd, pages.from, pages.to-pages.from)
+	return states != nil && !slices.ContainsFunc(states, func(state byte) bool { return state&1 == 0 })
 }
 
 var scratch = sync.Pool{New: func() any { b := make([]byte, jobPieces*pieceBytes); return &b }}

@@ -25,6 +25,9 @@
 //
 // Background work that reads whole files uses a Scan, which evicts the pages that its reads have loaded.
 //
+// Marks remember which cached bytes this process has written or verified, so that a file's checksums are verified once for all its
+// readers. They take at most 16 entries for each file.
+//
 // # Why these budgets
 //
 // A disk serves requests roughly in order, so a sync queued after 8 MiB of reads has to wait for
@@ -53,5 +56,5 @@
 //
 // Files: warmer.go has Ready; piece.go, stream.go, survey.go and device.go track pieces, readers
 // and devices; work.go loads and drops pieces; disk.go
-// and hints.go make the system calls; scan.go has Scan.
+// and hints.go make the system calls; scan.go has Scan; marks.go has Marks, and watcher.go sees other programs for them.
 package pagecache

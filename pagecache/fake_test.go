@@ -52,6 +52,8 @@ func (d *fakeDisk) has(fd int, off int64, n int) bool {
 	return all
 }
 
+func (d *fakeDisk) complete(fd int, off, n int64) bool { return d.has(fd, off, int(n)) }
+
 func (d *fakeDisk) absent(fd int, off, n int64) bool {
 	there, _ := d.resident(fd, off, int(n))
 	return !there
@@ -110,8 +112,9 @@ func (d *fakeDisk) loadCounts(file FileID) (once, again int) {
 
 // fakeFile is a file of a fakeDisk.
 type fakeFile struct {
-	id   FileID
-	size int64
+	id    FileID
+	size  int64
+	marks *Marks
 
 	mu   sync.Mutex
 	pins int
@@ -129,6 +132,8 @@ func (f *fakeFile) Pin() (int, error) {
 	f.pins++
 	return int(f.id), nil
 }
+
+func (f *fakeFile) Marks() *Marks { return f.marks }
 
 func (f *fakeFile) Unpin() {
 	f.mu.Lock()

@@ -46,9 +46,22 @@ func Resident(fd int, off int64, n int) (bool, error) {
 // missingPages reports whether any page of a range is neither cached nor being read. known is false
 // if cachestat(2) is unavailable.
 func missingPages(fd int, off, n int64) (missing, known bool) {
-	first, last := off/pageBytes, (off+n-1)/pageBytes
-	present, known := cachedPages(fd, first*pageBytes, (last-first+1)*pageBytes)
-	return present < uint64(last-first+1), known
+	pages := wholePages(off, n)
+	// A call that is preempted can skip large folios (seen on Linux 7.3), so only a second one confirms a miss.
+	for range 2 {
+		var present uint64
+		present, known = cachedPages(fd, pages.from, pages.to-pages.from)
+		missing = int64(present)*pageBytes < pages.to-pages.from
+		if !known || !missing {
+			break
+		}
+	}
+	return missing, known
+}
+
+// wholePages returns the pages that hold the n bytes at off.
+func wholePages(off, n int64) span {
+	return span{off - off%pageBytes, (off + n + pageBytes - 1) / pageBytes * pageBytes}
 }
 
 // noCachestat is set once the kernel has refused cachestat(2), or it is known to be wrong.

@@ -19,6 +19,7 @@ type testFile struct {
 }
 
 func (f testFile) Pin() (int, error) { return f.fd, nil }
+func (f testFile) Marks() *Marks     { return nil }
 func (f testFile) Unpin()            {}
 
 // coldFile creates a file of n bytes that is not in the page cache. It skips the test if that is not possible.

@@ -24,6 +24,8 @@ type Stats struct {
 	AheadBytes   uint64 // queued as read-ahead, before a reader asked for them
 	DroppedBytes uint64 // evicted after readers had passed them
 
+	VerifiedBytes uint64 // read to be verified, because they had no mark
+
 	Commits uint64        // commits reported to the samplers
 	Yields  uint64        // reads that waited for commits
 	Yielded time.Duration // total time of those waits
@@ -40,6 +42,7 @@ func (w *Warmer) Stats() Stats {
 		Resident: w.resident.Load(), Warmed: w.warmed.Load(), Stalled: w.stalled.Load(), Missed: w.missed.Load(),
 		Errors: w.failures.Load(), WarmedBytes: w.loadedBytes.Load(), AheadBytes: w.aheadBytes.Load(),
 		DroppedBytes: w.droppedBytes.Load(), Yields: w.yields.Load(), Yielded: time.Duration(w.yielded.Load()),
+		VerifiedBytes: w.watcher.verifiedBytes.Load(),
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

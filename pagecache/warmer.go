@@ -18,6 +18,8 @@ type File interface {
 	Pin() (fd int, err error)
 	// Unpin undoes a Pin that succeeded.
 	Unpin()
+	// Marks returns the marks of the open file, or nil.
+	Marks() *Marks
 }
 
 // Range is a byte range of a file that is about to be sent.
@@ -58,8 +60,10 @@ type Config struct {
 	// The in-flight limits and the short wait for a running commit still apply.
 	DisablePacing bool
 
-	disk disk             // nil is the kernel
-	now  func() time.Time // nil is time.Now
+	// Now is the clock; default time.Now.
+	Now func() time.Time
+
+	disk disk // nil is the kernel
 }
 
 // EnsureDefaults fills in every unset field.
@@ -81,8 +85,8 @@ func (c *Config) EnsureDefaults() {
 	if c.disk == nil {
 		c.disk = kernel{}
 	}
-	if c.now == nil {
-		c.now = time.Now
+	if c.Now == nil {
+		c.Now = time.Now
 	}
 }
 
@@ -96,7 +100,8 @@ const (
 // Warmer decides whether file ranges can be sent without waiting for the disk. It loads cold ranges
 // into the page cache, and drops them after their readers have passed them.
 type Warmer struct {
-	cfg Config
+	cfg     Config
+	watcher watcher
 
 	mu      sync.Mutex
 	pieces  *pieceTable
@@ -117,7 +122,7 @@ func NewWarmer(cfg Config) *Warmer {
 		pieces:  newPieceTable(int(cfg.TrackedBytes >> pieceShift)),
 		streams: newStreamTable(cfg.MaxReaders),
 	}
-	w.idle.L = &w.mu
+	w.idle.L, w.watcher.disk, w.watcher.now = &w.mu, cfg.disk, cfg.Now
 	return w
 }
 
@@ -142,7 +147,7 @@ func (w *Warmer) Sampler(dir string) (*diskpolicy.Sampler, error) {
 func (w *Warmer) deviceLocked(id uint64) *device {
 	d := w.devices[id]
 	if d == nil {
-		d = &device{sampler: diskpolicy.NewSampler(w.cfg.now)}
+		d = &device{sampler: diskpolicy.NewSampler(w.cfg.Now)}
 		if w.cfg.DisablePacing {
 			d.sampler.DisablePacing()
 		}
@@ -161,7 +166,7 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 		return true
 	}
 	first, last := r.Off>>pieceShift, (r.Off+int64(r.N)-1)>>pieceShift
-	now := w.cfg.now()
+	now := w.cfg.Now()
 	tracked := make([]int64, 0, 8) // the pieces that the table has as cached
 	var loading, present bool
 	var err error
@@ -207,6 +212,7 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 func (w *Warmer) probe(r *Range, first, last int64) (present bool, err error) {
 	from := first << pieceShift
 	to := min((last+1)<<pieceShift, max(r.Size, r.Off+int64(r.N)))
+	r.File.Marks().BeforeRead(r.FD, from, to-from)
 	return w.cfg.disk.resident(r.FD, from, int(to-from))
 }
 

@@ -65,6 +65,7 @@ func (w *Warmer) load(d *device, j *job) (loaded [aloneJobPieces]bool, err error
 		return loaded, err
 	}
 	defer j.file.Unpin()
+	j.file.Marks().BeforeRead(fd, j.pieces[0].key.offset(), j.bytes())
 	missing := 0 // pieces before i that are to be read together
 	for i := range len(j.pieces) + 1 {
 		if i < len(j.pieces) {
@@ -124,7 +125,7 @@ func (w *Warmer) doneLocked(d *device, j *job, loaded [aloneJobPieces]bool, err 
 			read++
 		}
 	}
-	d.noteLoaded(w.cfg.now(), int64(read)<<pieceShift)
+	d.noteLoaded(w.cfg.Now(), int64(read)<<pieceShift)
 	w.loadedBytes.Add(uint64(read) << pieceShift)
 	switch {
 	case err != nil:
@@ -145,7 +146,7 @@ type dropRun struct {
 // takePassedLocked returns the oldest run of consecutive passed pieces that no reader needs, and
 // removes them from the piece table.
 func (w *Warmer) takePassedLocked(d *device) (run dropRun) {
-	now := w.cfg.now()
+	now := w.cfg.Now()
 	for tries := 0; tries < dropTries && d.passed.len() > 0; tries++ {
 		next := d.passed.first()
 		mayEnd := run.n == 0 || next.key.index%folioPieces == 0
@@ -213,6 +214,7 @@ func (w *Warmer) drop(run *dropRun) {
 
 // Close waits for the queued reads to finish. Afterwards Ready reports every range as ready.
 func (w *Warmer) Close() {
+	w.watcher.close()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closed = true

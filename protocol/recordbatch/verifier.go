@@ -10,10 +10,19 @@ import (
 type Verifier struct {
 	header [HeaderSize]byte
 	filled int    // bytes of header that have arrived
+	size   int    // of the batch
 	left   int    // bytes of the batch that are still missing after its header
 	crc    uint32 // of the batch so far
 	next   int64
 	gap    bool
+
+	complete, confirmed Boundary
+}
+
+// Boundary is the end of a batch: the number of bytes up to it, and the offset that follows.
+type Boundary struct {
+	Bytes int
+	Next  int64
 }
 
 // Write verifies the next bytes. It fails at the latest for the piece that completes a corrupt batch.
@@ -39,6 +48,10 @@ func (v *Verifier) Write(p []byte) error {
 			return fmt.Errorf("%w: the batch at offset %d", ErrCRC, h.BaseOffset())
 		}
 		v.filled, v.gap, v.next = 0, h.BaseOffset() > v.next, h.NextOffset()
+		v.complete = Boundary{v.complete.Bytes + v.size, v.next}
+		if !v.gap {
+			v.Confirm()
+		}
 	}
 	return nil
 }
@@ -51,12 +64,29 @@ func (v *Verifier) begin(h Batch) error {
 	if h[offMagic] != Magic || h.BaseOffset() < v.next || h.NextOffset() <= h.BaseOffset() {
 		return fmt.Errorf("the batch after offset %d has magic %d and base offset %d", v.next-1, h[offMagic], h.BaseOffset())
 	}
-	v.left, v.crc = size-HeaderSize, h.ComputeCRC()
+	v.size, v.left, v.crc = size, size-HeaderSize, h.ComputeCRC()
+	v.Confirm()
 	return nil
 }
 
 // Expect says at which offset the first batch begins, if there is no gap before it.
-func (v *Verifier) Expect(offset int64) { v.next = offset }
+func (v *Verifier) Expect(offset int64) {
+	v.next, v.complete.Next, v.confirmed.Next = offset, offset, offset
+}
+
+// Left returns the number of bytes that complete the batch that has begun, or first its header.
+func (v *Verifier) Left() int {
+	if 0 < v.filled && v.filled < HeaderSize {
+		return HeaderSize - v.filled
+	}
+	return v.left
+}
+
+// Confirmed returns the end of the batches that have passed every check.
+func (v *Verifier) Confirmed() Boundary { return v.confirmed }
+
+// Confirm says that the base offset of the last complete batch is not too high; see Unconfirmed.
+func (v *Verifier) Confirm() { v.confirmed = v.complete }
 
 // Pending returns 0 if the bytes so far end with a complete batch, or else how much of the last header has arrived.
 func (v *Verifier) Pending() int { return v.filled }

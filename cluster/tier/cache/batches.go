@@ -7,6 +7,7 @@ import (
 
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
 
@@ -32,6 +33,7 @@ func withoutRecords(h recordbatch.Batch) bool { return h.IsControl() || h.Count(
 type newFile struct{ f vfs.File }
 
 func (n newFile) File() vfs.File              { return n.f }
+func (newFile) Marks() *pagecache.Marks       { return nil }
 func (newFile) Ready(int64, int, func()) bool { return true }
 func (newFile) Damaged(error)                 {}
 func (newFile) Unpin()                        {}

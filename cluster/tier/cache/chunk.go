@@ -26,6 +26,8 @@ type Chunk struct {
 	id    pagecache.FileID
 	marks []mark
 	runs  []run
+	// verified tells which of the file's cached bytes can be sent unread. It lasts while the file is closed.
+	verified *pagecache.Marks
 
 	// Cache.mu guards these fields.
 	pins                 int

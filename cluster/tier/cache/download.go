@@ -11,6 +11,7 @@ import (
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
+	"kserver/protocol/recordbatch"
 )
 
 // copyBytes is how much of a download is in memory at a time.
@@ -30,6 +31,7 @@ func (c *Cache) download(k *Chunk) (err error) {
 	if err != nil {
 		return c.diskError(err)
 	}
+	k.verified = c.cfg.Warm.NewMarks(f.Fd())
 	if err = c.copy(k, f); err == nil {
 		if err = k.mark(f); errors.Is(err, engine.ErrCorrupt) {
 			err = fmt.Errorf("%s: %w: %w", k.Object, manifest.ErrCorrupt, err)
@@ -37,9 +39,11 @@ func (c *Cache) download(k *Chunk) (err error) {
 			err = c.diskError(err)
 		}
 	}
-	if closeErr := f.Close(); err == nil && closeErr != nil {
-		err = c.diskError(closeErr)
-	}
+	k.verified.AsOwn(func() {
+		if closeErr := f.Close(); err == nil && closeErr != nil {
+			err = c.diskError(closeErr)
+		}
+	})
 	return err
 }
 
@@ -78,6 +82,8 @@ func (c *Cache) copy(k *Chunk, f vfs.File) error {
 	buf := copyBuffers.Get().(*[copyBytes]byte)
 	defer copyBuffers.Put(buf)
 	var crc uint32
+	var batches recordbatch.Verifier
+	intact := true // otherwise a consumer's verification finds the batch
 	for at := int64(0); at < size; at += copyBytes {
 		b := buf[:min(copyBytes, size-at)]
 		if _, err := io.ReadFull(body, b); err != nil {
@@ -85,6 +91,7 @@ func (c *Cache) copy(k *Chunk, f vfs.File) error {
 		}
 		c.Metrics.DownloadedBytes.Add(int64(len(b)))
 		crc = manifest.UpdateCRC(crc, b)
+		intact = intact && batches.Write(b) == nil
 		if _, err := f.WriteAt(b, at); err != nil {
 			return c.diskError(err)
 		}
@@ -92,6 +99,9 @@ func (c *Cache) copy(k *Chunk, f vfs.File) error {
 	if crc != k.CRC && !planted.Is(planted.ChunkTrusted) {
 		return fmt.Errorf("%s: %w: the %d bytes at position %d have checksum %08x, expected %08x",
 			k.Object, manifest.ErrCorrupt, size, k.Position, crc, k.CRC)
+	}
+	if b := batches.Confirmed(); intact {
+		k.verified.Wrote(0, int64(b.Bytes), b.Next)
 	}
 	c.Metrics.Downloads.Add(1)
 	return nil

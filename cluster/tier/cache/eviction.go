@@ -143,6 +143,7 @@ func (c *Cache) unlist(e *entry) {
 // release gives up the file of e. No download writes before it is deleted. mu is held.
 func (c *Cache) release(e *entry) {
 	c.closeFile(e.chunk)
+	e.chunk.verified.Close()
 	c.dir.discard(e.chunk.name)
 	c.watchExpiry()
 	c.Metrics.FileBytes.Add(-e.bytes)

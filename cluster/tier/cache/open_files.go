@@ -34,7 +34,8 @@ func (k *Chunk) pin(noWait bool) (vfs.File, error) {
 	if f != nil {
 		return f, nil
 	}
-	f, err := c.dir.open(k.name)
+	var err error
+	k.verified.AsOwn(func() { f, err = c.dir.open(k.name) })
 	if err != nil {
 		k.Release()
 		return nil, err
@@ -50,7 +51,7 @@ func (k *Chunk) keepOpen(f vfs.File) vfs.File {
 	if k.file == nil {
 		k.file, k.opened = f, c.opened.PushBack(k)
 	} else {
-		c.closeLater(f)
+		k.closeLater(f)
 	}
 	return k.file
 }
@@ -69,15 +70,15 @@ func (c *Cache) closeIdleFiles() {
 // closeFile closes the file of an unpinned chunk, if it is open. mu is held.
 func (c *Cache) closeFile(k *Chunk) {
 	if k.file != nil {
-		c.closeLater(k.file)
+		k.closeLater(k.file)
 		c.opened.Remove(k.opened)
 		k.file, k.opened = nil, nil
 	}
 }
 
 // closeLater closes a file in the background, because that too may wait for the disk.
-func (c *Cache) closeLater(f vfs.File) {
-	c.chores.Post(func() { f.Close() }) // it was only read
+func (k *Chunk) closeLater(f vfs.File) {
+	k.c.chores.Post(func() { k.verified.AsOwn(func() { f.Close() }) }) // it was only read
 }
 
 // openChunk is a pinned Chunk as an engine.OutsideFile and a pagecache.File.
@@ -97,6 +98,9 @@ func (o *openChunk) Unpin() { (*Chunk)(o).Release() }
 
 // File implements engine.OutsideFile.
 func (o *openChunk) File() vfs.File { return o.file }
+
+// Marks implements engine.OutsideFile and pagecache.File.
+func (o *openChunk) Marks() *pagecache.Marks { return o.verified }
 
 // Ready implements engine.OutsideFile.
 func (o *openChunk) Ready(off int64, n int, wake func()) bool {

@@ -13,6 +13,7 @@ import (
 // noWait, it returns ErrWouldBlock if the bytes are not in the page cache.
 func ReadFull(f vfs.File, p []byte, off int64, noWait bool) error {
 	if fd := f.Fd(); noWait && fd >= 0 {
+		BeforeRead(f, off, len(p))
 		n, ok, err := pagecache.ReadNoWait(fd, p, off)
 		switch {
 		case err != nil && !errors.Is(err, pagecache.ErrUnsupported):
@@ -42,6 +43,9 @@ func AppendsAtOnce(f vfs.File, size int64) bool {
 		return true
 	}
 	cached, _ := pagecache.Resident(f.Fd(), size-1, 1) // false after an error
+	if !cached {                                       // the probe may have begun to load the page
+		MarksOf(f).Clear()
+	}
 	return cached
 }
 

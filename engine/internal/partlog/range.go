@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/invariants"
@@ -81,6 +82,9 @@ func (r *Range) SendTo(sockFd int, off int64, n int) (sent int, err error) {
 	if err := r.verifyToSend(off, off+int64(n)); err != nil {
 		return 0, err
 	}
+	if !r.verified.on { // otherwise the verification has done that
+		ondisk.BeforeRead(r.file, off, n)
+	}
 	if r.segment != nil {
 		return r.segment.SendTo(sockFd, fd, off, n)
 	}
@@ -97,11 +101,16 @@ func (r *Range) SetForReplica() { r.forReplica = true }
 // Ready starts loading them, and wake is called exactly once, from any goroutine, when loading ends.
 // The range may be released before that.
 func (r *Range) Ready(off int64, n int, wake func()) bool {
+	if r.isFresh(off) {
+		return true
+	}
+	first := r.firstNeeded(off, n)
+	off, n = first, n+int(off-first)
 	if r.outside != nil {
 		return r.outside.Ready(off, n, wake)
 	}
 	warm, s := r.log.env.Warm, r.segment
-	if warm == nil || r.isFresh(off) {
+	if warm == nil {
 		return true
 	}
 	pages := s.Pages(r.file.Fd(), off, n)

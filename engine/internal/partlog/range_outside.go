@@ -4,12 +4,15 @@ import (
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
+	"kserver/pagecache"
 )
 
 // OutsideFile is a pinned file of record batches that belongs to no log, such as a downloaded part of
 // a remote segment. Ready is that of sendfile.Source.
 type OutsideFile interface {
 	File() vfs.File
+	// Marks returns the file's marks, or nil. The note of a mark is the offset that follows it.
+	Marks() *pagecache.Marks
 	Ready(off int64, n int, wake func()) bool
 	// Damaged reports that the file's bytes are not those that were written. It must not block.
 	Damaged(error)
@@ -19,7 +22,7 @@ type OutsideFile interface {
 // NewRange returns the range of the first size bytes of f. Its Release unpins f. The range has no log,
 // and so does not support AbortedTxns.
 func NewRange(f OutsideFile, size int) *Range {
-	r := newRange(nil, nil, f.File(), 0, size)
+	r := newRange(nil, nil, &ondisk.MarkedFile{File: f.File(), Marks: f.Marks()}, 0, size)
 	r.outside = f
 	return r
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
 
@@ -18,21 +20,94 @@ type verification struct {
 	on      bool
 	done    int // bytes from the start of the range
 	batches recordbatch.Verifier
+	began   int                  // where batches began
+	restart recordbatch.Boundary // the last one that is known before the bytes that are still to be sent
+
+	verifiedAt time.Time // when done last grew
+	marked     int       // the bytes before it need no mark from this range
+	unmarkedAt time.Time // when the byte at marked was read
+}
+
+// beginAt makes the verification go on from a boundary, which counts from the start of the range.
+func (v *verification) beginAt(b recordbatch.Boundary) {
+	v.done, v.began, v.marked, v.batches = b.Bytes, b.Bytes, b.Bytes, recordbatch.Verifier{}
+	v.batches.Expect(b.Next)
+}
+
+// confirmed returns the end of the batches that have passed every check, from the start of the range.
+func (v *verification) confirmed() recordbatch.Boundary {
+	b := v.batches.Confirmed()
+	b.Bytes += v.began
+	return b
 }
 
 // SetForConsumer makes ReadAt and SendTo fail with ErrCorrupt rather than complete a corrupt batch.
 func (r *Range) SetForConsumer() {
-	r.verified.on = true
-	r.verified.batches.Expect(r.baseOffset)
+	v := &r.verified
+	v.on, v.restart.Next = true, r.baseOffset
+	v.beginAt(v.restart)
 }
 
-// verifyToSend verifies the bytes below the position end. A page that this process has just written cannot have come
-// from the disk, so consumers at the tail cost no copy. Any other page may have, even if it is cached.
+// verifyToSend verifies the bytes [off, end), unless they are fresh or marked; see pagecache.Marks. Any other page may have come
+// from the disk, even if it is cached.
 func (r *Range) verifyToSend(off, end int64) error {
-	if !r.verified.on || r.verified.done == 0 && r.isFresh(off) {
+	v, marks := &r.verified, ondisk.MarksOf(r.file)
+	if !v.on || (v.done == 0 && r.isFresh(off)) {
 		return nil
 	}
-	return r.report(r.verifyUpTo(end))
+	if b := v.confirmed(); r.offset+int64(b.Bytes) <= off {
+		v.restart = b
+	}
+	if off < r.verifiedEnd() && !marks.Recent(v.verifiedAt) { // the consumer has paused, and those bytes may have been evicted
+		v.beginAt(v.restart)
+	}
+	// Only the checksum can clear the part of a batch that was sent without a mark.
+	if err := r.verifyAndMark(marks, min(end, r.verifiedEnd()+int64(v.batches.Left()))); err != nil {
+		return err
+	}
+	if from := max(off, r.verifiedEnd()); from < end && v.confirmed().Bytes == v.done {
+		switch to, next, ok := marks.Trusted(r.file.Fd(), from, end-from); {
+		case ok && to >= end:
+			return nil
+		case ok && next != pagecache.NoNote:
+			v.beginAt(recordbatch.Boundary{Bytes: int(to - r.offset), Next: next})
+		}
+	}
+	return r.verifyAndMark(marks, end)
+}
+
+// verifyAndMark is verifyUpTo, and marks the batches that have passed.
+func (r *Range) verifyAndMark(marks *pagecache.Marks, end int64) error {
+	v := &r.verified
+	if end <= r.verifiedEnd() {
+		return nil
+	}
+	marks.CountVerified(end - r.verifiedEnd())
+	v.verifiedAt = marks.Now()
+	if v.marked == v.done {
+		v.unmarkedAt = v.verifiedAt
+	}
+	if err := r.verifyUpTo(end); err != nil {
+		return r.report(err)
+	}
+	if b := v.confirmed(); b.Bytes > v.marked {
+		marks.Verified(r.offset+int64(v.marked), r.offset+int64(b.Bytes), b.Next, v.unmarkedAt)
+		v.marked, v.unmarkedAt = b.Bytes, v.verifiedAt
+	}
+	return nil
+}
+
+// firstNeeded returns the first position that is read to send the n bytes at off. If a mark has ended within a batch, the
+// verification needs that batch's beginning.
+func (r *Range) firstNeeded(off int64, n int) int64 {
+	if !r.verified.on || off <= r.verifiedEnd() {
+		return off
+	}
+	to, next, ok := ondisk.MarksOf(r.file).Trusted(r.file.Fd(), off, int64(n))
+	if ok && (to >= off+int64(n) || next != pagecache.NoNote) {
+		return off
+	}
+	return r.verifiedEnd()
 }
 
 // verifyRead verifies the bytes p, which were read at the position off, and all before them.
@@ -74,10 +149,14 @@ func (r *Range) verifyEnd() error {
 		return nil
 	}
 	next, err := r.offsetAt(r.offset + int64(r.size-r.verified.batches.Pending()))
-	if err == nil && next < end {
-		err = fmt.Errorf("a batch ends at offset %d, and the next begins at %d", end, next)
+	if err != nil {
+		return err
 	}
-	return err
+	if next < end {
+		return fmt.Errorf("a batch ends at offset %d, and the next begins at %d", end, next)
+	}
+	r.verified.batches.Confirm()
+	return nil
 }
 
 // offsetAt returns the base offset of the batch at a position of the segment, or the offset that follows the segment.

@@ -93,7 +93,7 @@ func TestConsumerGetsNoRottenBatch(t *testing.T) {
 	}
 }
 
-// sendfile sends the tail unread, and everything else only after it is verified, although it is in the page cache.
+// Without marks, sendfile sends the tail unread, and everything else only after it is verified, although it is in the page cache.
 func TestSendfileVerifiesAllButTheTail(t *testing.T) {
 	dir, clock := t.TempDir(), newManualClock()
 	m := openManager(t, Config{Dirs: []string{dir}, Stepped: true, Clock: clock})

@@ -51,6 +51,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	}
 	now := l.env.NowMs()
 	s.NoteAppend(b, now, sum.maxTimestamp)
+	ondisk.MarksOf(f).Wrote(start, start+int64(len(b)), sum.last+1)
 	if err := l.noteBatches(s, b, start, cfg, now); err != nil {
 		// The batches are written and applied, but an index write failed: the disk is failing.
 		return l.dir().Fail(fmt.Errorf("append to %s: %w", l.tp, err))

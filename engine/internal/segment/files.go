@@ -127,8 +127,7 @@ func (s *Segment) file(which segmentFile, create bool) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.adopt(which, f)
-	return f, nil
+	return s.adopt(which, f), nil
 }
 
 // indexedSegment adapts a segment to index.Owner.
@@ -178,8 +177,12 @@ func (s *Segment) abandonLocked() {
 	s.pool.closeDiscarded()
 }
 
-// adopt takes over a file that was just opened or created.
-func (s *Segment) adopt(which segmentFile, f vfs.File) {
+// adopt takes over a file that was just opened or created, and returns it in the form that all must use.
+func (s *Segment) adopt(which segmentFile, f vfs.File) vfs.File {
+	if p := s.pool; which == logFile && p.warm != nil {
+		fresh := func(off int64) bool { return s.Fresh(off, p.nowMs()) }
+		f = &ondisk.MarkedFile{File: f, Marks: p.warm.NewMarks(f.Fd()), Fresh: fresh}
+	}
 	s.mu.Lock()
 	first := s.openCountLocked() == 0
 	s.files[which], s.used = f, true
@@ -188,4 +191,5 @@ func (s *Segment) adopt(which segmentFile, f vfs.File) {
 	if trim {
 		s.pool.Trim()
 	}
+	return f
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"kserver/engine/vfs"
+	"kserver/pagecache"
 )
 
 // Pool limits the file descriptors of idle segments. A segment opens its files on first use.
@@ -19,6 +20,8 @@ type Pool struct {
 	fs    vfs.FS
 	limit int
 	start func(func())
+	warm  *pagecache.Warmer // see KeepMarks
+	nowMs func() int64
 	// crowded is set while more than limit files are open, because too few are idle.
 	crowded atomic.Bool
 
@@ -46,6 +49,9 @@ func NewPool(fsys vfs.FS, limit int, tailBytes int64, start func(func())) *Pool 
 	}
 	return p
 }
+
+// KeepMarks gives each log file marks while it is open, unless warm is nil. nowMs is the clock of the appends. Call it first.
+func (p *Pool) KeepMarks(warm *pagecache.Warmer, nowMs func() int64) { p.warm, p.nowMs = warm, nowMs }
 
 // segmentsPerOpen spaces the trims of a crowded pool: one more file may be opened for every so many segments. Such a trim looks at all
 // segments, so one for each open would take quadratic time.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/pagecache"
 	"kserver/sendfile"
 )
@@ -77,6 +78,9 @@ func (p *pagedSegment) Pin() (fd int, err error) {
 	}
 	return f.Fd(), nil
 }
+
+// Marks implements pagecache.File.
+func (p *pagedSegment) Marks() *pagecache.Marks { return ondisk.MarksOf((*Segment)(p).File()) }
 
 // Unpin implements pagecache.File.
 func (p *pagedSegment) Unpin() { (*Segment)(p).Release() }
