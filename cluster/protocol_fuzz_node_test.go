@@ -125,7 +125,7 @@ func (c *bubbleConn) send(h protocol.RequestHeader, body []byte) *bubbleCall {
 	x.request = handlers.NewRequest(h, body, &c.client, x, broker.Logger)
 	x.request.Metrics, c.last = &broker.Metrics, x
 	x.Post(func() {
-		if api.Mode == handlers.OnLoop && (api.Pipelined || len(body) <= loopFrameBytes) {
+		if api.Mode == handlers.OnLoop && (api.Key == protocol.KeyProduce || len(body) <= loopFrameBytes) {
 			api.Run(broker, x.request)
 			return
 		}

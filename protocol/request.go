@@ -13,6 +13,9 @@ import (
 // KeyApiVersions is the key of ApiVersions, the only API with special rules for headers and versions.
 const KeyApiVersions int16 = 18
 
+// KeyProduce is the key of Produce.
+const KeyProduce int16 = 0
+
 // The keys of the SASL authentication APIs.
 const (
 	KeySaslHandshake    int16 = 17

@@ -188,10 +188,9 @@ func (f *connHandler) dropNext(k *conn) {
 func (f *connHandler) Request(nr *netio.Request) {
 	k := nr.Conn().Attachment.(*conn)
 	f.monitor.wake()
-	if !k.throttle.until.IsZero() && f.delay(nr, k) {
-		return
+	if !f.delay(nr, k, false) {
+		f.handle(nr, k, false)
 	}
-	f.handle(nr, k, false)
 }
 
 // loopFrameBytes is the largest frame that is decoded on an event loop, except for Produce. A larger
@@ -254,11 +253,12 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 		x.Close(err)
 		return
 	}
-	if !api.Pipelined && k.order.wait(nr, delayed) {
+	if k.order.wait(nr, api.Pipeline, delayed) {
 		k.shard.keep(x)
 		return
 	}
-	onWorker := api.Mode == handlers.OnWorker || !api.Pipelined && len(frame) > loopFrameBytes
+	isProduce := api.Key == protocol.KeyProduce
+	onWorker := api.Mode == handlers.OnWorker || (!isProduce && len(frame) > loopFrameBytes)
 	if onWorker {
 		frame = nr.Keep()
 	}
@@ -278,28 +278,13 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 		x.req = handlers.NewRequest(h, body, &k.client, x, f.logger)
 	}
 	x.req.Metrics = &f.broker.Metrics
-	if api.Pipelined {
-		x.pipelined, x.delayed = true, delayed
+	if api.Pipeline != handlers.NoPipeline {
+		x.pipelined, k.order.pipeline = true, api.Pipeline
 		k.order.pending++
-		k.shard.times.BeginProduce(x.req, x.began) // no other request is pipelined
-		x.run(api)
-		if !x.done && !x.detached {
-			if x.pause(); delayed {
-				nr.Proceed()
-			}
-		}
-		x.reuse()
-		return
 	}
-	if !delayed {
-		nr.Hold()
+	if isProduce {
+		k.shard.times.BeginProduce(x.req, x.began)
 	}
-	x.held, k.waiting = true, x
-	if x.onWorker = onWorker; onWorker {
-		x.req.Async()
-		f.workers.Do(api.Estimate(len(frame)), func() { x.run(api) })
-		return
-	}
-	x.run(api)
-	x.reuse()
+	x.holds, x.onWorker = delayed, onWorker
+	x.start(api)
 }

@@ -1,25 +1,30 @@
 package front
 
-import "kserver/netio"
+import (
+	"kserver/cluster/api/handlers"
+	"kserver/netio"
+)
 
-// As in Kafka, the requests of a connection are handled one at a time, except that a Produce may
-// start while earlier Produces wait for acknowledgement. Any other request waits here until the
-// earlier Produces are complete, so that it sees their records:
+// As in Kafka, the requests of a connection are handled one at a time, except that a request may
+// start while earlier ones of the same handlers.Pipeline wait for their writes to become durable. Any
+// other request waits here until those are complete, so that it sees their effects:
 //
 //	Produce, Produce ... Request -> order.wait -> (last response) -> next -> handle
 //
-// At most one request waits, because it blocks the connection's later requests.
+// At most one request waits, because it blocks the connection's later requests. netio limits the number
+// and the memory of the requests in progress.
 
 // order is the request ordering state of a connection. It belongs to the connection's loop.
 type order struct {
-	pending int // pipelined requests in progress
-	queued  *netio.Request
+	pending  int               // pipelined requests in progress
+	pipeline handlers.Pipeline // of those requests
+	queued   *netio.Request
 }
 
-// wait queues nr if pipelined requests are in progress, and reports whether it did. delayed means
-// that nr already holds the connection.
-func (o *order) wait(nr *netio.Request, delayed bool) bool {
-	if o.pending == 0 {
+// wait queues nr if requests of another pipeline than p are in progress, and reports whether it did.
+// delayed means that nr already holds the connection.
+func (o *order) wait(nr *netio.Request, p handlers.Pipeline, delayed bool) bool {
+	if o.pending == 0 || o.pipeline == p {
 		return false
 	}
 	nr.Keep()
@@ -37,9 +42,14 @@ func (o *order) take() *netio.Request {
 	return nr
 }
 
-// next handles the queued request once all pipelined requests are complete.
+// next handles the queued request once all pipelined requests are complete. Their responses may
+// have throttled the connection.
 func (f *connHandler) next(k *conn) {
-	if k.order.queued != nil && k.order.pending == 0 {
-		f.handle(k.order.take(), k, true)
+	if k.order.queued == nil || k.order.pending > 0 {
+		return
+	}
+	nr := k.order.take()
+	if !f.delay(nr, k, true) {
+		f.handle(nr, k, true)
 	}
 }

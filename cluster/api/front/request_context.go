@@ -6,6 +6,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/engine"
 	"kserver/netio"
+	"kserver/protocol"
 )
 
 // requestContext carries the response of one request back to its connection. It implements
@@ -20,11 +21,10 @@ type requestContext struct {
 	// began is the loop's time when the request arrived, or when its throttling or queueing ended.
 	began time.Time
 	size  int // of the request's frame
-	held  bool
 	done  bool
 	// pipelined requests are counted in the connection's order until they end.
 	pipelined bool
-	delayed   bool // the request was throttled or queued, so it already holds the connection
+	holds     bool // the request has blocked the connection's next request
 	detached  bool // Hold was called
 	onWorker  bool // Handle is called on a worker
 
@@ -65,6 +65,46 @@ func (x *requestContext) reuse() {
 func (s *shard) keep(x *requestContext) {
 	if len(s.free) < freeContexts {
 		s.free = append(s.free, x)
+	}
+}
+
+// start runs the handler, here or on a worker. The connection's next request waits for the response,
+// or in a pipeline only for the handler.
+func (x *requestContext) start(api *handlers.API) {
+	if !x.pipelined {
+		x.hold()
+		x.conn.waiting = x
+	}
+	if x.onWorker {
+		x.hold()
+		x.req.Async()
+		x.f.workers.Do(api.Estimate(x.size), func() {
+			x.run(api)
+			if api.Pipeline != handlers.NoPipeline {
+				x.Post(x.handled)
+			}
+		})
+		return
+	}
+	x.run(api)
+	if x.pipelined {
+		x.handled()
+	}
+	x.reuse()
+}
+
+// hold blocks the connection's next request.
+func (x *requestContext) hold() {
+	if !x.holds {
+		x.nr.Hold()
+		x.holds = true
+	}
+}
+
+// handled lets the next request start when the handler of a pipelined request has returned.
+func (x *requestContext) handled() {
+	if !x.detached {
+		x.Proceed()
 	}
 }
 
@@ -135,9 +175,7 @@ func (x *requestContext) HasMemory(n int64) bool { return x.loop.HasMemory(n) }
 // Hold implements handlers.Responder.
 func (x *requestContext) Hold(body []byte) []byte {
 	frame := x.nr.Keep()
-	if !x.delayed {
-		x.nr.Hold()
-	}
+	x.hold()
 	x.detached = true
 	return frame[len(frame)-len(body):]
 }
@@ -159,10 +197,15 @@ func (x *requestContext) Attempt(work, then func()) {
 
 // Proceed implements handlers.Responder.
 func (x *requestContext) Proceed() {
-	if !x.done {
-		x.pause()
-		x.nr.Proceed()
+	if x.done {
+		return
 	}
+	// Produce has charged its bytes by now. Other requests are charged with their response, which
+	// another goroutine may be building.
+	if x.req.Key == protocol.KeyProduce {
+		x.pause()
+	}
+	x.nr.Proceed()
 }
 
 // Send implements handlers.Responder.
@@ -214,12 +257,12 @@ func (x *requestContext) end(closed bool) bool {
 	if x.req != nil {
 		took := time.Since(x.began)
 		x.conn.shard.times.Observe(x.req.Key, took)
-		if x.pipelined {
+		if x.req.Key == protocol.KeyProduce {
 			x.conn.shard.times.EndProduce(x.req, took)
 		}
 		x.req.CountUsage(x.size, x.nr.Response().Len(), closed)
 	}
-	if x.held && x.conn.waiting == x {
+	if x.conn.waiting == x {
 		x.conn.waiting = nil
 	}
 	if x.pipelined {

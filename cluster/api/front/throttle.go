@@ -33,16 +33,21 @@ func (x *requestContext) pause() {
 }
 
 // delay holds nr until the throttle time ends. It returns false if that time has passed, or the broker or the
-// connection is about to end. Call it from Request.
-func (f *connHandler) delay(nr *netio.Request, k *conn) bool {
+// connection is about to end. queued means that nr already holds the connection; otherwise call it from Request.
+func (f *connHandler) delay(nr *netio.Request, k *conn, queued bool) bool {
+	if k.throttle.until.IsZero() {
+		return false
+	}
 	loop := nr.Conn().Loop()
 	wait := k.throttle.until.Sub(loop.Now())
 	if wait <= 0 || f.broker.Stopping.Load() || k.dismissal != notDismissed {
 		k.throttle.until = time.Time{}
 		return false
 	}
-	nr.Keep()
-	nr.Hold()
+	if !queued {
+		nr.Keep()
+		nr.Hold()
+	}
 	k.throttle.next = nr
 	f.throttled.Add(1)
 	f.await(k, wait)

@@ -13,5 +13,5 @@ func handle27WriteTxnMarkers(b *Broker, r *Request) {
 		return
 	}
 	r.Async()
-	b.TxnRouter.Markers.Serve(req, func(resp *kmsg.WriteTxnMarkersResponse) { r.Reply(resp) })
+	b.TxnRouter.Markers.Write(req, func(resp *kmsg.WriteTxnMarkersResponse) { r.Reply(resp) })
 }

@@ -15,7 +15,8 @@
 // OnWorker handler runs on a bounded pool and may block. "Loop only" marks functions that must be
 // called on the connection's event loop.
 //
-// As in Kafka, the requests of a connection are handled one at a time, except for Pipelined APIs
-// (Produce). There the next request starts as soon as the handler returns, when its appends are
-// ordered in the log. Responses are always sent in request order.
+// As in Kafka, the requests of a connection are handled one at a time, except for consecutive requests
+// of one Pipeline, such as Produce or OffsetCommit. There the next request starts as soon as the handler
+// returns, when its writes are ordered in the log, so that they share a sync. Responses are always sent
+// in request order.
 package handlers

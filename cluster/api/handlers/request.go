@@ -243,7 +243,7 @@ func (r *Request) ShedMemory() {
 	}
 }
 
-// Detach retains the body of a Pipelined request and blocks the connection's next request until
+// Detach retains the body of a request in a Pipeline and blocks the connection's next request until
 // Attach, so that this request can continue off the loop. Call it before the handler returns.
 func (r *Request) Detach() {
 	r.Body = r.w.Hold(r.Body)

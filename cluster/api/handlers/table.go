@@ -16,6 +16,33 @@ const (
 	OnWorker
 )
 
+// Pipeline names a set of APIs whose requests may overlap on a connection. A request starts when the handler of the previous one has
+// returned, if both are in the same pipeline. Otherwise it waits until all earlier requests have ended, so that it sees their effects,
+// and takes effect after them.
+//
+// So a handler in a pipeline must have ordered its work when it returns, or else call Request.Detach. It cannot use Request.WaitIn.
+type Pipeline uint8
+
+const (
+	// NoPipeline requests overlap with no other request.
+	NoPipeline Pipeline = iota
+	// RecordPipeline requests are ordered by their appends to the partitions' logs.
+	RecordPipeline
+	// GroupPipeline requests are ordered as events of the group coordinator. An event sees the writes of the earlier ones, and its
+	// response waits until those are durable.
+	GroupPipeline
+
+	// A broker sends the following requests for all its clients on one connection, without waiting for the responses.
+
+	// TransactionPipeline requests are ordered as events of the transaction coordinator. One that waits there for the markers of its
+	// producer's previous transaction may be overtaken. That is harmless, because partitions can be added in any order.
+	TransactionPipeline
+	// MarkerPipeline requests are ordered by their appends of transaction markers.
+	MarkerPipeline
+	// ShareStatePipeline requests are ordered as events of the share coordinator.
+	ShareStatePipeline
+)
+
 // API is one entry of the API table. It holds what package front needs to know about a request before
 // the request is decoded.
 type API struct {
@@ -32,9 +59,8 @@ type API struct {
 	// Feature is the feature that must be finalized above level 0 for the API to be served, "" for none.
 	Feature string
 	Mode    Mode
-	// Pipelined lets the connection's next request start as soon as Handle returns, before the
-	// response is sent.
-	Pipelined bool
+	// Pipeline says which requests of the connection may start before the response is sent.
+	Pipeline Pipeline
 	// Estimate returns the maximum memory, in bytes, needed to handle a frame of the given size. It
 	// excludes the frame itself and memory that grows with the cluster's size. The worker pool uses
 	// it to admit requests.
@@ -47,15 +73,24 @@ type API struct {
 // Many APIs begin at a version that Kafka 4 has removed (KIP-896), because some clients send it without asking ApiVersions. The versions
 // of Kafka 3.9 that are missing need an old record format (Produce, Fetch) or ZooKeeper (OffsetCommit, OffsetFetch, AlterPartition).
 var table = []API{
-	{Key: 0, Min: 3, Max: 13, From: Clients, Operation: acl.Write, Resource: acl.Topic, Mode: OnLoop, Pipelined: true, Estimate: small, Handle: handle00Produce},
+	{
+		Key: 0, Min: 3, Max: 13, From: Clients, Operation: acl.Write, Resource: acl.Topic, Mode: OnLoop, Pipeline: RecordPipeline,
+		Estimate: small, Handle: handle00Produce,
+	},
 	{Key: 1, Min: 4, Max: 18, From: Everybody, Operation: acl.Read, Resource: acl.Topic, Mode: OnLoop, Estimate: decoded, Handle: handle01Fetch},
 	{Key: 2, Min: 0, Max: 11, From: Clients, Operation: acl.Describe, Resource: acl.Topic, Mode: OnWorker, Estimate: decoded, Handle: handle02ListOffsets},
 	{Key: 3, Min: 0, Max: 13, From: Clients, Operation: acl.Describe, Resource: acl.Topic, Mode: OnLoop, Estimate: decoded, Handle: handle03Metadata},
-	{Key: 8, Min: 1, Max: 10, From: Clients, Operation: acl.Read, Resource: acl.Group, Mode: OnLoop, Estimate: decoded, Handle: handle08OffsetCommit},
+	{
+		Key: 8, Min: 1, Max: 10, From: Clients, Operation: acl.Read, Resource: acl.Group, Mode: OnLoop, Pipeline: GroupPipeline,
+		Estimate: decoded, Handle: handle08OffsetCommit,
+	},
 	{Key: 9, Min: 1, Max: 10, From: Clients, Operation: acl.Describe, Resource: acl.Group, Mode: OnLoop, Estimate: decoded, Handle: handle09OffsetFetch},
 	{Key: 10, Min: 0, Max: 6, From: Clients, Operation: acl.Describe, Resource: acl.Group, Mode: OnLoop, Estimate: decoded, Handle: handle10FindCoordinator},
 	{Key: 11, Min: 0, Max: 9, From: Clients, Operation: acl.Read, Resource: acl.Group, Mode: OnLoop, Estimate: decoded, Handle: handle11JoinGroup},
-	{Key: 12, Min: 0, Max: 4, From: Clients, Operation: acl.Read, Resource: acl.Group, Mode: OnLoop, Estimate: small, Handle: handle12Heartbeat},
+	{
+		Key: 12, Min: 0, Max: 4, From: Clients, Operation: acl.Read, Resource: acl.Group, Mode: OnLoop, Pipeline: GroupPipeline,
+		Estimate: small, Handle: handle12Heartbeat,
+	},
 	{Key: 13, Min: 0, Max: 5, From: Clients, Operation: acl.Read, Resource: acl.Group, Mode: OnLoop, Estimate: decoded, Handle: handle13LeaveGroup},
 	{Key: 14, Min: 0, Max: 5, From: Clients, Operation: acl.Read, Resource: acl.Group, Mode: OnLoop, Estimate: decoded, Handle: handle14SyncGroup},
 	{Key: 15, Min: 0, Max: 6, From: Clients, Operation: acl.Describe, Resource: acl.Group, Mode: OnLoop, Estimate: decoded, Handle: handle15DescribeGroups},
@@ -67,10 +102,16 @@ var table = []API{
 	{Key: 21, Min: 0, Max: 2, From: Clients, Operation: acl.Delete, Resource: acl.Topic, Mode: OnWorker, Estimate: decoded, Handle: handle21DeleteRecords},
 	{Key: 22, Min: 0, Max: 5, From: Clients, Operation: acl.IdempotentWrite, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle22InitProducerID},
 	{Key: 23, Min: 0, Max: 4, From: Clients, Operation: acl.Describe, Resource: acl.Topic, Mode: OnWorker, Estimate: decoded, Handle: handle23OffsetForLeaderEpoch},
-	{Key: 24, Min: 0, Max: 5, From: Clients, Operation: acl.Write, Resource: acl.TransactionalID, Mode: OnLoop, Estimate: decoded, Handle: handle24AddPartitionsToTxn},
+	{
+		Key: 24, Min: 0, Max: 5, From: Clients, Operation: acl.Write, Resource: acl.TransactionalID,
+		Mode: OnLoop, Pipeline: TransactionPipeline, Estimate: decoded, Handle: handle24AddPartitionsToTxn,
+	},
 	{Key: 25, Min: 0, Max: 4, From: Clients, Operation: acl.Write, Resource: acl.TransactionalID, Mode: OnLoop, Estimate: decoded, Handle: handle25AddOffsetsToTxn},
 	{Key: 26, Min: 0, Max: 5, From: Clients, Operation: acl.Write, Resource: acl.TransactionalID, Mode: OnLoop, Estimate: decoded, Handle: handle26EndTxn},
-	{Key: 27, Min: 0, Max: 2, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnLoop, Estimate: decoded, Handle: handle27WriteTxnMarkers},
+	{
+		Key: 27, Min: 0, Max: 2, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster,
+		Mode: OnWorker, Pipeline: MarkerPipeline, Estimate: decoded, Handle: handle27WriteTxnMarkers,
+	},
 	{Key: 28, Min: 0, Max: 6, From: Clients, Operation: acl.Write, Resource: acl.TransactionalID, Mode: OnLoop, Estimate: decoded, Handle: handle28TxnOffsetCommit},
 	{Key: 29, Min: 0, Max: 3, From: Everybody, Operation: acl.Describe, Resource: acl.Cluster, Mode: OnLoop, Estimate: small, Handle: handle29DescribeACLs},
 	{Key: 30, Min: 0, Max: 3, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnLoop, Estimate: decoded, Handle: handle30CreateACLs},
@@ -122,11 +163,26 @@ var table = []API{
 	{Key: 80, Min: 0, Max: 1, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnLoop, Estimate: decoded, Handle: handle80AddRaftVoter},
 	{Key: 81, Min: 0, Max: 0, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnLoop, Estimate: decoded, Handle: handle81RemoveRaftVoter},
 	{Key: 82, Min: 0, Max: 0, From: Controllers, Controller: true, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnLoop, Estimate: decoded, Handle: handle82UpdateRaftVoter},
-	{Key: 83, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature, Mode: OnLoop, Estimate: decoded, Handle: handle83ShareGroupState},
-	{Key: 84, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature, Mode: OnLoop, Estimate: decoded, Handle: handle83ShareGroupState},
-	{Key: 85, Min: 0, Max: 1, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature, Mode: OnLoop, Estimate: decoded, Handle: handle83ShareGroupState},
-	{Key: 86, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature, Mode: OnLoop, Estimate: decoded, Handle: handle83ShareGroupState},
-	{Key: 87, Min: 0, Max: 1, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature, Mode: OnLoop, Estimate: decoded, Handle: handle83ShareGroupState},
+	{
+		Key: 83, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature,
+		Mode: OnLoop, Pipeline: ShareStatePipeline, Estimate: decoded, Handle: handle83ShareGroupState,
+	},
+	{
+		Key: 84, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature,
+		Mode: OnLoop, Pipeline: ShareStatePipeline, Estimate: decoded, Handle: handle83ShareGroupState,
+	},
+	{
+		Key: 85, Min: 0, Max: 1, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature,
+		Mode: OnLoop, Pipeline: ShareStatePipeline, Estimate: decoded, Handle: handle83ShareGroupState,
+	},
+	{
+		Key: 86, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature,
+		Mode: OnLoop, Pipeline: ShareStatePipeline, Estimate: decoded, Handle: handle83ShareGroupState,
+	},
+	{
+		Key: 87, Min: 0, Max: 1, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Feature: metadata.ShareFeature,
+		Mode: OnLoop, Pipeline: ShareStatePipeline, Estimate: decoded, Handle: handle83ShareGroupState,
+	},
 	{Key: 90, Min: 0, Max: 1, From: Clients, Operation: acl.Describe, Resource: acl.Group, Feature: metadata.ShareFeature, Mode: OnLoop, Estimate: decoded, Handle: handle90ShareGroupOffsets},
 	{Key: 91, Min: 0, Max: 0, From: Clients, Operation: acl.Read, Resource: acl.Group, Feature: metadata.ShareFeature, Mode: OnLoop, Estimate: decoded, Handle: handle90ShareGroupOffsets},
 	{Key: 92, Min: 0, Max: 0, From: Clients, Operation: acl.Delete, Resource: acl.Group, Feature: metadata.ShareFeature, Mode: OnLoop, Estimate: decoded, Handle: handle90ShareGroupOffsets},

@@ -4,7 +4,7 @@
 //
 //	leader of the data                         leader of __transaction_state
 //	  Produce, TxnOffsetCommit -- AddPartitions -> txn.Coordinator
-//	  Markers.Serve <------- Router.WriteMarkers ------+
+//	  Markers.Write <------- Router.WriteMarkers ------+
 //
 // A broker rejects late markers from a request that the coordinator has abandoned and sent again
 // (attempts.go). It aborts hanging transactions (hanging.go) once the coordinators have confirmed that

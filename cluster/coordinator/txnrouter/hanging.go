@@ -97,7 +97,7 @@ func (h *Hanging) unchanged(o replica.OpenTxn) bool {
 func (h *Hanging) abort(o replica.OpenTxn) {
 	log := h.Logger.With("topic", o.Partition.Topic, "partition", o.Partition.Partition, "producerId", o.ProducerID)
 	log.Warn("aborting a hanging transaction that is unknown to all coordinators", "epoch", o.ProducerEpoch, "firstOffset", o.CurrentTxnStartOffset)
-	h.Router.Markers.serve(abortMarker(&o), func(resp *kmsg.WriteTxnMarkersResponse) {
+	h.Router.Markers.Write(abortMarker(&o), func(resp *kmsg.WriteTxnMarkersResponse) {
 		if code := protocol.ErrorCode(resp.Markers[0].Topics[0].Partitions[0].ErrorCode); code != protocol.None {
 			log.Warn("cannot abort the hanging transaction: will retry", "err", code.String())
 			return

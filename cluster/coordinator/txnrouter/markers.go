@@ -50,13 +50,14 @@ type Markers struct {
 // markerBytes estimates the memory needed to write the markers of one request.
 const markerBytes = 16 << 10
 
-// Serve handles WriteTxnMarkers v1-2. reply is called once, on any goroutine. The request must not
-// change until then.
+// Serve calls Write on a worker.
 func (m *Markers) Serve(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
-	m.Do(markerBytes, func() { m.serve(req, reply) })
+	m.Do(markerBytes, func() { m.Write(req, reply) })
 }
 
-func (m *Markers) serve(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
+// Write handles WriteTxnMarkers. It may block on the disk, and returns when the markers are ordered in their logs. reply is called
+// once, on any goroutine, when they are replicated. The request must not change until then.
+func (m *Markers) Write(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
 	w := newWriting(req, reply)
 	if a, ok := attemptOf(req); ok {
 		w.fromCoordinator = true
@@ -74,7 +75,7 @@ func (m *Markers) serve(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.Write
 			t := &rm.Topics[j]
 			epochs := leaderEpochsOf(t)
 			for k, p := range t.Partitions {
-				m.write(engine.TopicPartition{Topic: t.Topic, Partition: p}, epochs[k], marker, w, token)
+				m.writeOne(engine.TopicPartition{Topic: t.Topic, Partition: p}, epochs[k], marker, w, token)
 				token++
 			}
 		}
@@ -82,8 +83,8 @@ func (m *Markers) serve(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.Write
 	w.sent(m.Timer.After(m.Timeout, w.timeOut))
 }
 
-// write writes one marker in the given leader epoch and reports the result to w.
-func (m *Markers) write(tp engine.TopicPartition, epoch int32, marker Marker, w *writing, token int32) {
+// writeOne writes one marker in the given leader epoch and reports the result to w.
+func (m *Markers) writeOne(tp engine.TopicPartition, epoch int32, marker Marker, w *writing, token int32) {
 	p, perr := m.Replicas.Partition(tp.Topic, tp.Partition)
 	if perr != nil {
 		w.settle(token, perr.Code)
