@@ -111,7 +111,7 @@ func (s *shard) commitOffsets(ev *coordinator.Event, req *kmsg.OffsetCommitReque
 			commitMs:    commitMs,
 			expireMs:    expireMs,
 			topicID:     it.topicID,
-			accounted:   added.first(it.topicInfo()),
+			accounted:   added.toNote(it, expireMs),
 		}))
 	}
 	if len(records) == 0 {

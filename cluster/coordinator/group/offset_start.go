@@ -230,6 +230,19 @@ func (n *newPartitions) first(topic TopicInfo) int32 {
 	return n.from
 }
 
+// toNote returns committedOffset.accounted for a commit with the given expiry time. It avoids shard.accounted where it can, which
+// visits all offsets in the topic if few of them have the note, as after an upgrade.
+func (n *newPartitions) toNote(it commitItem, expireMs int64) int32 {
+	old := n.s.offsets[n.id].get(it.topic, it.from.Partition)
+	switch {
+	case expireMs != noTimestamp: // such a record has no tagged fields
+		return 0
+	case old != nil && !old.isOfOther(it.topicID) && old.accounted >= it.count:
+		return old.accounted
+	}
+	return n.first(it.topicInfo())
+}
+
 // has reports whether a partition is new. That includes one that is too new for this broker's metadata, if the leader of a classic
 // group has assigned it.
 func (n *newPartitions) has(topic TopicInfo, p int32) bool {

@@ -176,7 +176,7 @@ func (s *shard) commitTxnOffsets(ev *coordinator.Event, req *kmsg.TxnOffsetCommi
 		}
 		records = append(records, offsetRecord(req.Group, it.topic, it.from.Partition, &committedOffset{
 			offset: it.from.Offset, leaderEpoch: it.from.LeaderEpoch, metadata: deref(it.from.Metadata),
-			commitMs: ev.NowMs(), expireMs: noTimestamp, topicID: it.topicID, accounted: added.first(it.topicInfo()),
+			commitMs: ev.NowMs(), expireMs: noTimestamp, topicID: it.topicID, accounted: added.toNote(it, noTimestamp),
 		}))
 	}
 	if len(records) == 0 {
