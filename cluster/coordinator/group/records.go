@@ -37,13 +37,16 @@ func readValue(schema *protocol.RecordSchema, value interface{ ReadFrom([]byte) 
 	return value.ReadFrom(b)
 }
 
+// The bytes that the key and the value of an offset usually take besides their strings. They are only used to allocate once.
+const offsetKeyOverhead, offsetValueOverhead = 10, 56
+
 // offsetRecord returns the record that commits o, or a tombstone if o is nil.
 func offsetRecord(group, topic string, partition int32, o *committedOffset) coordinator.Record {
 	if err := coordinator.CheckStrings(group, topic); err != nil {
 		return coordinator.Record{Err: err}
 	}
 	key := kmsg.OffsetCommitKey{Version: keyOffsetCommit, Group: group, Topic: topic, Partition: partition}
-	rec := coordinator.Record{Key: key.AppendTo(nil)}
+	rec := coordinator.Record{Key: key.AppendTo(make([]byte, 0, offsetKeyOverhead+len(group)+len(topic)))}
 	if o == nil {
 		return rec
 	}
@@ -71,7 +74,7 @@ func offsetRecord(group, topic string, partition int32, o *committedOffset) coor
 		value.Version = offsetValueExpiring
 		value.ExpireTimestamp = o.expireMs
 	}
-	rec.Value = value.AppendTo(nil)
+	rec.Value = value.AppendTo(make([]byte, 0, offsetValueOverhead+len(o.metadata)))
 	return rec
 }
 
