@@ -153,6 +153,8 @@ func (c *connection) deleteGroups(names ...string) {
 
 func isNonEmpty(err error) bool { return errors.Is(err, kerr.NonEmptyGroup) }
 
+func isUnknownGroup(err error) bool { return errors.Is(err, kerr.GroupIDNotFound) }
+
 // tryDeleteGroups returns the error of each group that is left.
 func (c *connection) tryDeleteGroups(ctx context.Context, names []string) map[string]error {
 	left := map[string]error{}
@@ -162,7 +164,7 @@ func (c *connection) tryDeleteGroups(ctx context.Context, names []string) map[st
 		if !answered {
 			response.Err = err
 		}
-		if response.Err != nil && !errors.Is(response.Err, kerr.GroupIDNotFound) {
+		if response.Err != nil && !isUnknownGroup(response.Err) {
 			left[name] = response.Err
 		}
 	}

@@ -10,6 +10,7 @@
 //	kbench consume    consumes the records of a topic
 //	kbench e2e        produces and consumes concurrently, and measures end-to-end latency
 //	kbench rebalance  rebalances a large consumer group
+//	kbench commit     commits offsets asynchronously
 //	kbench compact    measures how fast a log is compacted
 //	kbench events     prints generated JSON log events
 //	kbench limits     measures the limits of the machine

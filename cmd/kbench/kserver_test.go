@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -117,6 +118,19 @@ func TestRebalance(t *testing.T) {
 		got := r.Rebalances
 		if got.Members != 7 || got.Formed <= 0 || got.Latency.Count < 2 || got.Latency.Count%2 != 0 || got.Latency.Mean <= 0 {
 			t.Errorf("%s: %+v", kind, got)
+		}
+	}
+}
+
+// TestOffsetCommits commits synchronously and with a pipeline. The command itself checks that the last offset is stored.
+func TestOffsetCommits(t *testing.T) {
+	address := startKserver(t, "offsets.topic.num.partitions", "1")
+	for _, inFlight := range []int64{1, 50} {
+		r := measured(t, "commit", "-b", address, "--temporary-topic", "-p", "3", "--in-flight", fmt.Sprint(inFlight),
+			"--warm-up", "0s", "-d", "300ms")
+		// The commits that are in flight at the end have a latency, but do not count.
+		if got := r.OffsetCommits; got.Latency.Count < inFlight || got.Latency.Count > got.Committed+inFlight {
+			t.Errorf("--in-flight %d: %+v", inFlight, got)
 		}
 	}
 }

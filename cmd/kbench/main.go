@@ -101,7 +101,8 @@ func newRootCommand() *cobra.Command {
 	addGroup(root, "Commands that run one workload:", newE2ECommand(), newProduceCommand(), newConsumeCommand(), newRunCommand())
 	addGroup(root, "Commands for scenarios, data and results:", newRecordCommand(), newScenariosCommand(), newReportCommand(),
 		newEventsCommand())
-	addGroup(root, "Commands for developers of brokers:", newRebalanceCommand(), newCompactCommand(), newLimitsCommand(), newFloorCommand())
+	addGroup(root, "Commands for developers of brokers:", newRebalanceCommand(), newCommitCommand(), newCompactCommand(), newLimitsCommand(),
+		newFloorCommand())
 	root.AddCommand(newWorkerCommand())
 	return root
 }

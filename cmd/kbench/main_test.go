@@ -65,6 +65,7 @@ func TestWrongUsage(t *testing.T) {
 		{[]string{"produce", "--temporary-topic", "-p", "0"}, "--temporary-topic cannot be combined"},
 		{[]string{"compact", "--records", "10", "--keys", "6"}, "--keys must be"},
 		{[]string{"compact", "--records", "100000000"}, "must fit into 1 GiB"},
+		{[]string{"commit", "--in-flight", "0"}, "--in-flight must be"},
 		{[]string{"consume", "--at-end", "never"}, "--at-end must be"},
 		{[]string{"consume", "--manifest", "x"}, "--manifest needs --verify"},
 		{[]string{"e2e", "--consumers", "0"}, "--consumers must be"},

@@ -91,6 +91,22 @@ func (o *commonOptions) register(f *pflag.FlagSet) {
 	registerLimits(f, &o.limitsDir, &o.limitsTime)
 }
 
+// registerWithoutRecords is register for a command that neither produces nor consumes.
+func (o *commonOptions) registerWithoutRecords(f *pflag.FlagSet) {
+	o.register(f)
+	for _, name := range []string{"driver", "verify", "manifest", "start-at"} {
+		f.Lookup(name).Hidden = true
+	}
+}
+
+// validateWithoutRecords is validate for such a command.
+func (o *commonOptions) validateWithoutRecords(c *check) {
+	o.validate(c)
+	c.rule(!o.Verify && o.Manifest == "", "--verify and --manifest do not apply: this command sends no records")
+	c.refuse(o.flags, "this command runs on one host", "hosts")
+	c.refuse(o.flags, "only produce, consume and e2e can be merged", "start-at")
+}
+
 func registerLimits(f *pflag.FlagSet, dir *string, each *time.Duration) {
 	f.StringVar(dir, "limits-dir", ".", "directory on the broker's disk for measuring the limits; the test files are removed")
 	f.DurationVar(each, "limits-time", 500*time.Millisecond, "duration of each measurement of a machine limit")

@@ -55,10 +55,7 @@ there are members.`,
 		},
 	}
 	f := cmd.Flags()
-	common.register(f)
-	for _, of := range []string{"driver", "verify", "manifest", "start-at"} { // these flags are about records, and rebalance sends none
-		f.Lookup(of).Hidden = true
-	}
+	common.registerWithoutRecords(f)
 	f.IntVar(&o.members, "members", 100, "number of group members")
 	f.StringVar(&o.protocol, "protocol", "classic", "group protocol: classic or consumer (KIP-848)")
 	f.StringVar(&o.assignor, "assignor", "range", "classic protocol: partition assignor: range or cooperative-sticky")
@@ -73,14 +70,11 @@ func (o *rebalanceOptions) validate(c *check, common *commonOptions) {
 	c.rule(o.heartbeat > 0 && o.heartbeat <= time.Minute/2, "--heartbeat must be above 0 and at most 30s")
 	c.rule(common.Partitions == 0 || common.Partitions > o.members,
 		"--partitions must be more than --members, so that every member gets a partition")
-	c.rule(!common.Verify && common.Manifest == "", "--verify and --manifest do not apply: rebalance sends no records")
-	c.refuse(common.flags, "only produce, consume and e2e can be merged", "start-at")
 }
 
 func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions) error {
 	var c check
-	common.validate(&c)
-	c.refuse(cmd.Flags(), "this command runs on one host", "hosts")
+	common.validateWithoutRecords(&c)
 	o.validate(&c, common)
 	if err := c.err(); err != nil {
 		return err
@@ -97,7 +91,7 @@ func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions
 	name := fmt.Sprintf("%s-%x", common.ClientID, newRun())
 	coordinator, err := s.target.coordinator(cmd.Context(), name)
 	if err != nil {
-		return fmt.Errorf("find the coordinator of group %s: %w", name, err)
+		return err
 	}
 	options := &members.Options{
 		Via: common.via, Coordinator: coordinator, ClientID: common.ClientID, Group: name, Topic: common.Topic,
@@ -181,7 +175,7 @@ func (t *target) coordinator(ctx context.Context, group string) (string, error) 
 			return net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), nil
 		}
 		if pace.Sleep(ctx, coordinatorPoll) != nil {
-			return "", err
+			return "", fmt.Errorf("find the coordinator of group %s: %w", group, err)
 		}
 	}
 }

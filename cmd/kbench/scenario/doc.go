@@ -24,6 +24,6 @@ const Syntax = `A scenario file has one directive per line. Blank lines and line
   target SYSTEM[/SYSTEM] OP NUMBER
                            the target of the preceding line, for one system or for the ratio of two; OP is <=, <, >= or >
 
-COMMAND is a kbench command with its flags (produce, consume, e2e, capacity, rebalance, compact), or a command for which the
-system defines a program. {round} is replaced by the round number, 0 for the warm-up. By default, commands use the raw driver
+COMMAND is a kbench command with its flags (produce, consume, e2e, capacity, rebalance, commit, compact), or a command for which
+the system defines a program. {round} is replaced by the round number, 0 for the warm-up. By default, commands use the raw driver
 and a topic named after the scenario and the system. With --temporary-topic, every run has a new topic, which is deleted after it.`

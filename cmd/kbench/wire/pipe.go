@@ -13,7 +13,7 @@ import (
 // ErrDisconnected is the error of a request for a Pipe that is not usable.
 var ErrDisconnected = errors.New("the broker has closed the connection, or its SASL session is ending")
 
-// Pipe sends Produce requests on a connection without waiting for their responses. It is safe for concurrent use.
+// Pipe sends requests of one type on a connection without waiting for their responses. It is safe for concurrent use.
 type Pipe struct {
 	conn    *Conn
 	version int16
@@ -22,9 +22,9 @@ type Pipe struct {
 	ended   atomic.Bool
 }
 
-// Pipe takes the connection over, also after an error. Up to depth requests are outstanding, in at most that version.
-func (c *Conn) Pipe(depth int, highest int16) (*Pipe, error) {
-	version, err := c.Version(int16(kmsg.Produce), minProduceVersion, highest)
+// Pipe takes the connection over, also after an error. Up to depth requests are outstanding, in a version of that range.
+func (c *Conn) Pipe(depth int, key kmsg.Key, lowest, highest int16) (*Pipe, error) {
+	version, err := c.Version(int16(key), lowest, highest)
 	reads := make(chan func(), depth)
 	p := &Pipe{conn: c, version: version, reads: reads}
 	err = cmp.Or(err, c.SetDeadline(time.Time{}))
@@ -52,15 +52,16 @@ func (p *Pipe) Usable() bool {
 }
 
 // Send writes a request, and calls done once, perhaps in another goroutine. With acks=0, the response is nil.
-func (p *Pipe) Send(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) {
+func (p *Pipe) Send(req kmsg.Request, done func(kmsg.Response, error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.Usable() {
 		done(nil, ErrDisconnected)
 		return
 	}
-	req.Version = p.version
-	if err := p.conn.write(req); err != nil || req.Acks == 0 {
+	req.SetVersion(p.version)
+	produce, _ := req.(*kmsg.ProduceRequest)
+	if err := p.conn.write(req); err != nil || (produce != nil && produce.Acks == 0) {
 		done(nil, err)
 		return
 	}

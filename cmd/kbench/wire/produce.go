@@ -11,7 +11,7 @@ import (
 
 // The supported Produce versions. Record batches need version 3, and version 13 needs topic ids.
 const (
-	minProduceVersion = 3
+	MinProduceVersion = 3
 	maxProduceVersion = 12
 )
 
@@ -26,7 +26,7 @@ type ProduceFrame struct {
 // NewProduceFrame encodes a request that carries batch, which afterwards lives inside the frame. timeoutMs is the
 // broker's time to satisfy acks.
 func (c *Conn) NewProduceFrame(topic string, partition int32, acks int16, timeoutMs int32, batch *Batch) (*ProduceFrame, error) {
-	v, err := c.Version(int16(kmsg.Produce), minProduceVersion, maxProduceVersion)
+	v, err := c.Version(int16(kmsg.Produce), MinProduceVersion, maxProduceVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ type ProduceReader struct {
 
 // NewProduceReader returns a reader for the responses to frames from NewProduceFrame on this connection.
 func (c *Conn) NewProduceReader() (*ProduceReader, error) {
-	v, err := c.Version(int16(kmsg.Produce), minProduceVersion, maxProduceVersion)
+	v, err := c.Version(int16(kmsg.Produce), MinProduceVersion, maxProduceVersion)
 	if err != nil {
 		return nil, err
 	}

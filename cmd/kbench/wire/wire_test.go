@@ -383,7 +383,7 @@ func TestPipeRefusesAnEndingConnection(t *testing.T) {
 		go func() { _, _ = io.Copy(io.Discard, broker) }()
 		c := &Conn{c: client, formatter: kmsg.NewRequestFormatter(), versions: map[int16][2]int16{int16(kmsg.Produce): {3, 12}}}
 		c.SetReadBuffer(64)
-		p, err := c.Pipe(1, 12)
+		p, err := c.Pipe(1, kmsg.Produce, MinProduceVersion, 12)
 		if err != nil || !p.Usable() {
 			t.Fatal(err)
 		}

@@ -51,6 +51,8 @@ var figures = []Figure{
 	{"transactions.p50", "transaction p50", "ms", "transactions.latency.p50_ns", perMilli, lower},
 	{"transactions.p99", "transaction p99", "ms", "transactions.latency.p99_ns", perMilli, lower},
 	{"commit.p99", "commit p99", "ms", "transactions.commit.p99_ns", perMilli, lower},
+	{"offsets", "offsets committed", "commits/s", "offset_commits.per_second", 1, higher},
+	{"offsets.p99", "offset commit p99", "ms", "offset_commits.latency.p99_ns", perMilli, lower},
 	{"rebalance", "rebalance", "ms", "rebalances.latency.mean_ns", perMilli, lower},
 	{"rebalance.wait", "member's wait for its assignment, p99", "ms", "rebalances.waits.p99_ns", perMilli, lower},
 	{"rebalance.cpu", "broker CPU of a rebalance", "ms", "rebalances.broker_cpu_seconds", 1e3, lower},

@@ -9,7 +9,9 @@
 //	           keys.go chooses their keys
 //	Replay     generates recorded traffic request by request (replay*.go, generator.go)
 //	Produce    runs producers until the window ends (produce_kgo.go, produce_raw.go, transact.go)
-//	Consume    runs consumers until they are stopped (consume_kgo.go, consume_raw.go, consume_groups.go)
+//	Consume    runs consumers until they are stopped (consume_kgo.go, consume_raw.go, consume_groups.go,
+//	           consume_share.go)
+//	Committer  commits offsets asynchronously (commit.go)
 //
 // Latency counts from a request's due time (see package pace). A record counts towards latency if
 // it was due within the measured window, and towards throughput if its response arrived within the

@@ -76,7 +76,7 @@ func (p *replayer) follow(ctx context.Context, topic string, leaders map[int32]s
 		conn, err := p.o.Via.Dial(ctx, leader, p.o.ClientID, dialTimeout)
 		if err == nil {
 			conn.SetReadBuffer(smallReadBuffer)
-			p.pipes[leader], err = conn.Pipe(max(5, p.depth(1)), highest) // a client has five
+			p.pipes[leader], err = conn.Pipe(max(5, p.depth(1)), kmsg.Produce, wire.MinProduceVersion, highest) // a client has five
 		}
 		if err != nil {
 			return err

@@ -59,13 +59,14 @@ type Result struct {
 	Consume  *Flow            `json:"consume,omitempty"`
 	EndToEnd *latency.Summary `json:"end_to_end,omitempty"` // due time to arrival at the consumer
 
-	Transactions *Transactions `json:"transactions,omitempty"`
-	Rebalances   *Rebalances   `json:"rebalances,omitempty"`
-	Compaction   *Compaction   `json:"compaction,omitempty"`
-	Backlog      *Backlog      `json:"backlog,omitempty"`
-	Capacity     *Capacity     `json:"capacity,omitempty"`
-	Replay       []Replayed    `json:"replay,omitempty"`
-	Throttled    *Throttled    `json:"throttled,omitempty"`
+	Transactions  *Transactions  `json:"transactions,omitempty"`
+	OffsetCommits *OffsetCommits `json:"offset_commits,omitempty"`
+	Rebalances    *Rebalances    `json:"rebalances,omitempty"`
+	Compaction    *Compaction    `json:"compaction,omitempty"`
+	Backlog       *Backlog       `json:"backlog,omitempty"`
+	Capacity      *Capacity      `json:"capacity,omitempty"`
+	Replay        []Replayed     `json:"replay,omitempty"`
+	Throttled     *Throttled     `json:"throttled,omitempty"`
 
 	Broker *Cost `json:"broker,omitempty"`
 	Client Cost  `json:"client"`
@@ -110,6 +111,13 @@ type Transactions struct {
 	Latency   latency.Summary  `json:"latency"` // from the due time to the commit's response
 	Commit    latency.Summary  `json:"commit"`  // of the commit alone
 	Errors    map[string]int64 `json:"errors,omitempty"`
+}
+
+// OffsetCommits holds the results of a consumer group's offset commits.
+type OffsetCommits struct {
+	Committed int64           `json:"committed"` // in the measured window
+	PerSecond float64         `json:"per_second"`
+	Latency   latency.Summary `json:"latency"` // includes the wait behind earlier commits on the connection
 }
 
 // Rebalances holds the results of one consumer group's rebalances. Each is caused by one member joining or leaving.

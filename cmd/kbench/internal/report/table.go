@@ -222,6 +222,9 @@ func (r *Result) rates() (t rows) {
 		t.add("transactions\t%s%s committed, %d failed", rate, Count(float64(x.Committed)), x.Failed)
 		t.failures(x.Errors)
 	}
+	if c := r.OffsetCommits; c != nil {
+		t.add("offset commits\t%s/s; %s committed", Count(c.PerSecond), Count(float64(c.Committed)))
+	}
 	t.rebalances(r.Rebalances)
 	if c := r.Compaction; c != nil {
 		t.add("compacted\t%s records with %s keys, %s", Count(float64(c.Records)), Count(float64(c.Keys)), Rate(c.BytesPerSecond))

@@ -50,7 +50,7 @@ func (r *Result) WithholdFigures(failure error) {
 		r.Transactions.PerSecond = 0
 	}
 	r.Rebalances, r.Compaction, r.Backlog, r.Broker, r.Client, r.OtherCores, r.OfLimits = nil, nil, nil, nil, Cost{}, nil, nil
-	r.WholeMachine, r.Lateness = nil, nil
+	r.OffsetCommits, r.WholeMachine, r.Lateness = nil, nil, nil
 }
 
 func (r *Result) flows() (flows []*Flow) {
@@ -82,6 +82,9 @@ func (r *Result) Latencies() (all []NamedLatency) {
 	if t := r.Transactions; t != nil {
 		add("transaction, scheduled to committed", &t.Latency)
 		add("commit", &t.Commit)
+	}
+	if r.OffsetCommits != nil {
+		add("offset commit", &r.OffsetCommits.Latency)
 	}
 	if r.Rebalances != nil {
 		add("rebalance", &r.Rebalances.Latency)
