@@ -27,9 +27,12 @@ func newConsumeCommand() *cobra.Command {
 time is up (so later passes read from the page cache), stop ends the run, and wait waits for new records. With stop, the
 defaults are no time limit and no warm-up.
 With --verify, every record is read once and verified. Missing records at the end of a partition are detected only with
---manifest.`,
+--manifest.
+With --share, the consumers form a share group (KIP-932) and accept every record. They stop at the end of the topic, or after
+--duration. The measurement begins when all have their partitions, which takes up to two of the broker's heartbeat intervals.`,
 		Example: `  kbench consume -t load --driver raw --consumers 2 -d 10s --limits
-  kbench consume -t check --verify --manifest acked.json`,
+  kbench consume -t check --verify --manifest acked.json
+  kbench consume -t load --share --consumers 4`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var c check
@@ -42,6 +45,11 @@ With --verify, every record is read once and verified. Missing records at the en
 			c.rule(!common.Verify || !cmd.Flags().Changed("at-end") || o.AtEnd == load.AtEndStop, "--verify needs --at-end stop")
 			c.rule(!common.Verify || !fanOut, "--verify cannot be combined with --fan-out")
 			c.rule(common.Verify || common.Manifest == "", "--manifest needs --verify")
+			if common.Share {
+				c.rule(!common.raw(), "--share needs --driver real")
+				c.refuse(cmd.Flags(), "a share group reads each record once, in any order", "at-end", "fan-out", "verify")
+				o.AtEnd = load.AtEndStop
+			}
 			if !common.raw() {
 				common.ignore("the real driver has one fetch in flight to each broker", "pipeline")
 			}
@@ -51,7 +59,7 @@ With --verify, every record is read once and verified. Missing records at the en
 			if o.AtEnd != load.AtEndWait && !cmd.Flags().Changed("partitions") {
 				common.Partitions = 0 // a new topic would have nothing to read
 			}
-			if o.AtEnd == load.AtEndStop && (!cmd.Flags().Changed("duration") || common.Verify) {
+			if o.AtEnd == load.AtEndStop && !common.Share && (!cmd.Flags().Changed("duration") || common.Verify) {
 				common.Duration = unlimited
 			}
 			if o.AtEnd == load.AtEndStop && !cmd.Flags().Changed("warm-up") {
@@ -64,6 +72,7 @@ With --verify, every record is read once and verified. Missing records at the en
 	consume.register(cmd.Flags())
 	cmd.Flags().StringVar(&atEnd, "at-end", string(load.AtEndRewind), "action at the end of the topic: rewind, stop or wait")
 	cmd.Flags().BoolVar(&fanOut, "fan-out", false, "every consumer reads all partitions")
+	cmd.Flags().BoolVar(&common.Share, "share", false, "real driver: the consumers form a share group")
 	cmd.Flags().IntVar(&pipeline, "pipeline", 1, "raw driver: fetches in flight per connection, over separate partitions")
 	return cmd
 }
@@ -95,6 +104,13 @@ func (s *session) consume() error {
 		o.Visit = arrivals.Visit
 	}
 	consumers := s.plainConsumers(o)
+	if s.o.Share {
+		s.result.Workload = "a share group of " + s.result.Workload
+		if consumers, err = s.joinShareGroup(o); err != nil {
+			return err
+		}
+		defer consumers.close()
+	}
 	w, err := s.newWindow(s.o.WarmUp)
 	if err != nil {
 		return err

@@ -173,6 +173,17 @@ func TestGroups(t *testing.T) {
 	}
 }
 
+// TestShareGroup checks that more members than partitions read the existing records once in all, and stop at the end.
+func TestShareGroup(t *testing.T) {
+	common := []string{"-t", "t", "-p", "2", "--warm-up", "0s", "-b", startKserver(t, "offsets.topic.num.partitions", "1",
+		"group.share.min.heartbeat.interval.ms", "50", "group.share.heartbeat.interval.ms", "50")}
+	produced := measured(t, append([]string{"produce", "--rate", "20000", "-d", "300ms"}, common...)...).Produce.Latency.Count
+	r := measured(t, append([]string{"consume", "--share", "--consumers", "3", "-d", "20s"}, common...)...)
+	if r.Consume.Records != produced || r.MeasuredSeconds >= 20 {
+		t.Errorf("%d of %d records in %.1f s", r.Consume.Records, produced, r.MeasuredSeconds)
+	}
+}
+
 func TestCompact(t *testing.T) {
 	args := []string{"compact", "-b", startKserver(t, "log.cleaner.backoff.ms", "10"), "--records", "5000", "--keys", "100", "--warm-up", "0s"}
 	if got := measured(t, append(args, "-d", "1m")...).Compaction; got.Records != 5000 || got.Keys != 100 || got.BytesPerSecond <= 0 {

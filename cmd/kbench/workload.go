@@ -43,6 +43,7 @@ type Workload struct {
 	Values      Values
 	Consume     load.ConsumeOptions
 	Groups      int
+	Share       bool // without producers: the consumers form a share group
 	Backlog     largeBytesFlag
 	ExtendDrain bool // see drain
 
