@@ -327,7 +327,8 @@ func TestFiguresOfAResult(t *testing.T) {
 		"whole_machine": report.Cost{CPUPerGB: 1, CPUPerMillion: 1},
 		"transactions":  report.Transactions{PerSecond: 1, Latency: one, Commit: one},
 		"rebalances":    report.Rebalances{BrokerCPUSeconds: 1, Latency: one, Waits: one}, "compaction": report.Compaction{},
-		"first_ack": map[string]int{"median_ms": 1}, "after_kill": map[string]int{"median_ms": 1}, "idle_rss": 1, "other_cores": 1, "stolen_percent": 1, "idle_cpu_percent": 1,
+		"offset_commits": report.OffsetCommits{Latency: one},
+		"first_ack":      map[string]int{"median_ms": 1}, "after_kill": map[string]int{"median_ms": 1}, "idle_rss": 1, "other_cores": 1, "stolen_percent": 1, "idle_cpu_percent": 1,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -709,7 +710,7 @@ func TestLimitedRunsGetNoVerdict(t *testing.T) {
 
 func TestNoFactorFromSomeOfTheRounds(t *testing.T) {
 	for _, theirs := range []byRound{{1: 2, 2: 2}, {1: 2, 2: 2, 3: 0}} {
-		a := outcome(t).advantage(scenario.Show{}, map[string]byRound{"ours": {1: 1, 2: 1, 3: 9}, "theirs": theirs}, lower, "theirs")
+		a := outcome(t).advantage(scenario.Show{}, map[string]byRound{"ours": {1: 1, 2: 1, 3: 9}, "theirs": theirs}, lower, [2]int{0, 1})
 		if a.String() != "no verdict: a round is 0 or missing" {
 			t.Errorf("%v: %v", theirs, a)
 		}

@@ -57,6 +57,17 @@ func Execute(ctx context.Context, program []string) (result json.RawMessage, fau
 	return b, fault, nil
 }
 
+// runBefore runs the system's Before program, if it has one.
+func runBefore(ctx context.Context, s *System) error {
+	if len(s.Before) == 0 {
+		return nil
+	}
+	if output, err := exec.CommandContext(ctx, s.Before[0], s.Before[1:]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", strings.Join(s.Before, " "), cmp.Or(ctx.Err(), err), tail(output))
+	}
+	return nil
+}
+
 func tail(b []byte) string { return strings.TrimSpace(string(b[max(0, len(b)-maxTail):])) }
 
 func lastLine(b []byte) string {

@@ -72,6 +72,8 @@ var figures = []Figure{
 	{"machine.cpu_gb", "whole machine's CPU without kbench", "s/GB", "whole_machine.cpu_seconds_per_gb", 1, lower},
 	{"machine.cpu_record", "whole machine's CPU without kbench", "us/record", "whole_machine.cpu_seconds_per_million_records", 1, lower},
 	{"machine.net_cpu_gb", "whole machine's CPU without kbench and compiler", "s/GB", "machine_without_compiler.cpu_seconds_per_gb", 1, lower},
+	{"machine.net_cpu_record", "whole machine's CPU without kbench and compiler", "us/record",
+		"machine_without_compiler.cpu_seconds_per_million_records", 1, lower},
 	{"broker.cores", "broker CPU", "cores", "broker.cores", 1, neither},
 	{"broker.rss", "broker RSS", "MiB", "broker.max_rss_bytes", perMiB, lower},
 	{"client.cores", "client CPU", "cores", "client.cores", 1, neither},

@@ -15,7 +15,7 @@ type Line struct {
 	Unit     string // empty for a ratio
 	// Values are in the order of the outcome's systems. A system without the figure has a Spread with zero rounds.
 	Values []Spread
-	// Advantages are those of the first system over each of the others.
+	// Advantages are in the order of the outcome's pairs.
 	Advantages []Advantage
 	rounds     map[string]byRound // by system
 	Verdicts   []Verdict
@@ -83,11 +83,11 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) Line {
 			of[s.Name] = ratios(of[s.Name], o.values(per, s.Name, show.Per.Run))
 		}
 	}
-	for i, s := range o.Systems {
+	for _, s := range o.Systems {
 		l.Values = append(l.Values, of[s.Name].spread())
-		if i > 0 {
-			l.Advantages = append(l.Advantages, o.advantage(show, of, f.better, s.Name))
-		}
+	}
+	for _, pair := range o.pairs() {
+		l.Advantages = append(l.Advantages, o.advantage(show, of, f.better, pair))
 	}
 	for _, t := range show.Targets {
 		value := of[t.System]
@@ -113,9 +113,10 @@ func (o *Outcome) unit(f Figure, run string) string {
 	return f.Unit
 }
 
-// advantage compares the first system with another.
-func (o *Outcome) advantage(show scenario.Show, of map[string]byRound, better direction, over string) Advantage {
-	a := Advantage{Of: o.Systems[0].Name, Over: over}
+// advantage compares a pair of systems.
+func (o *Outcome) advantage(show scenario.Show, of map[string]byRound, better direction, pair [2]int) Advantage {
+	over := o.Systems[pair[1]].Name
+	a := Advantage{Of: o.Systems[pair[0]].Name, Over: over}
 	switch better {
 	case neither:
 		return a

@@ -93,6 +93,19 @@ func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
 	return why
 }
 
+// pairs returns the systems that are compared, by their positions: each baseline with the later systems that are no baselines.
+func (o *Outcome) pairs() (pairs [][2]int) {
+	isBaseline := func(i int) bool { return i == 0 || o.Systems[i].Baseline }
+	for i := range o.Systems {
+		for j := i + 1; j < len(o.Systems); j++ {
+			if isBaseline(i) && !isBaseline(j) {
+				pairs = append(pairs, [2]int{i, j})
+			}
+		}
+	}
+	return pairs
+}
+
 // Faulty reports whether a run has failed.
 func (o *Outcome) Faulty() bool { return slices.ContainsFunc(o.Checks, Check.faulty) }
 

@@ -144,6 +144,9 @@ func (o *Options) Check() error {
 func (c *comparison) setUp(ctx context.Context, s *System) error {
 	for _, command := range c.Scenario.Setup {
 		c.say("%s: setup    %-12s %s", c.Scenario.Name, s.Name, command)
+		if err := runBefore(ctx, s); err != nil {
+			return err
+		}
 		result, fault, err := c.Exec(ctx, c.program(s, command, turn{duration: c.Prime}))
 		if err == nil && fault != "" {
 			err = errors.New(fault)
@@ -219,6 +222,9 @@ func (c *comparison) stayedLate(s *System, run string) bool {
 
 // measure runs r and its concurrent runs on a quiet system. The first result is that of r.
 func (c *comparison) measure(ctx context.Context, s *System, r *scenario.Run, t turn) ([]finished, error) {
+	if err := runBefore(ctx, s); err != nil {
+		return nil, err
+	}
 	if err := c.Settle(s); err != nil {
 		return nil, err
 	}

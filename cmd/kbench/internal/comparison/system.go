@@ -19,6 +19,8 @@ type Side struct {
 	Version    string `json:"version,omitempty"`
 	// Settings lists the non-default settings, for display in the report.
 	Settings []string `json:"settings,omitempty"`
+	// Baseline makes the system a further reference, like the first: it is compared with the later systems that are no baselines.
+	Baseline bool `json:"baseline,omitempty"`
 }
 
 // System is one side of a comparison.
@@ -31,9 +33,13 @@ type System struct {
 	RemoteBrokers []string `json:"remote_brokers,omitempty"`
 	// Args are added to every command of kbench on this system.
 	Args []string `json:"args,omitempty"`
+	// Before is a program, with arguments, that runs before every command on this system. With it, systems that differ in a dynamic
+	// setting can share a broker.
+	Before []string `json:"before,omitempty"`
 	// Prime is the duration of each run in the unmeasured first round, for systems that need a longer warm-up; 0 uses Options.Prime.
 	Prime time.Duration `json:"prime_ns,omitempty"`
-	// NoPasses skips the passes that warm a system up until it has settled, for systems without a JIT compiler.
+	// NoPasses skips the passes that warm a system up until it has settled, for systems without a JIT compiler, or whose
+	// process an earlier system warms up. If that one does not settle, neither has this.
 	NoPasses bool `json:"no_passes,omitempty"`
 	// NoVerify skips the integrity check, for systems from which records cannot be read back.
 	NoVerify bool `json:"no_verify,omitempty"`

@@ -90,14 +90,14 @@ func (r *Results) sections() (all sections, _ error) {
 }
 
 // Rows returns a heading and a row for each line that was measured or has a target: a column for each
-// system, one for each comparison with the first system, and one for the targets.
+// system, one for each pair that is compared, and one for the targets.
 func (s section) Rows() [][]string {
 	heading := []string{""}
 	for _, side := range s.Systems {
 		heading = append(heading, side.Name)
 	}
-	for _, side := range s.Systems[1:] {
-		heading = append(heading, s.Systems[0].Name+" against "+side.Name)
+	for _, pair := range s.pairs() {
+		heading = append(heading, s.Systems[pair[0]].Name+" against "+s.Systems[pair[1]].Name)
 	}
 	judged := slices.ContainsFunc(s.Lines, func(l Line) bool { return len(l.Verdicts) > 0 })
 	if judged {
@@ -162,9 +162,9 @@ func (r *Results) WriteVerdicts(out io.Writer) error {
 	fmt.Fprintln(w, "Verdicts, with the 95 % confidence interval of each factor:")
 	for _, s := range all {
 		l := s.headlines()[0]
-		for i, a := range l.Advantages {
-			fmt.Fprintf(w, "  %s\t%v\t%s: %s %s, %s %s%s\n", s.Scenario, a, l.name(), a.Of, l.Values[0].mean(), a.Over, l.Values[i+1].mean(),
-				s.warningKinds())
+		for _, a := range l.Advantages {
+			fmt.Fprintf(w, "  %s\t%v\t%s: %s %s, %s %s%s\n", s.Scenario, a, l.name(), a.Of, l.rounds[a.Of].spread().mean(),
+				a.Over, l.rounds[a.Over].spread().mean(), s.warningKinds())
 		}
 	}
 	for _, caveat := range all.caveats() {
@@ -208,6 +208,14 @@ func writeMarkdownList(b *bytes.Buffer, items []string) {
 	}
 }
 
+// diskLimit returns what bounds a synced throughput, if that was measured.
+func (o *Outcome) diskLimit() []string {
+	if o.Limits == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("the disk's own limit: %s MB/s in synced appends of 1 MiB", number(o.Limits.SyncedBytes*perMB))}
+}
+
 // tables returns all results in Markdown, as one table for each scenario.
 func (all sections) tables() []byte {
 	var b bytes.Buffer
@@ -215,7 +223,7 @@ func (all sections) tables() []byte {
 	for _, s := range all {
 		fmt.Fprintf(&b, "\n## %s\n\n%s; %d rounds of %v.\n\n", markdown(s.Scenario), markdown(s.File.Title), s.Rounds, s.Duration)
 		writeMarkdownTable(&b, s.Rows())
-		writeMarkdownList(&b, slices.Concat(s.Workloads(), texts(s.Facts), texts(s.Problems())))
+		writeMarkdownList(&b, slices.Concat(s.Workloads(), s.diskLimit(), texts(s.Facts), texts(s.Problems())))
 	}
 	return b.Bytes()
 }
@@ -240,7 +248,10 @@ func (all sections) summaryRows() [][]string {
 			}
 			verdicts := texts(l.Advantages)
 			for i := 0; len(verdicts) > 1 && i < len(verdicts); i++ {
-				verdicts[i] = "against " + l.Advantages[i].Over + ": " + verdicts[i]
+				a := l.Advantages[i]
+				if verdicts[i] = "against " + a.Over + ": " + verdicts[i]; a.Of != s.Systems[0].Name {
+					verdicts[i] = a.Of + " " + verdicts[i]
+				}
 			}
 			rows = append(rows, append(row, cmp.Or(strings.Join(verdicts, "; "), noValue)))
 		}

@@ -85,10 +85,19 @@ func (c *comparison) warmUp(ctx context.Context, s *System) error {
 		case took >= c.MaxWarmUp:
 			for _, run := range c.Scenario.RunNames() {
 				if why := unsettled[run]; why != "" {
-					c.warn(s, run, fmt.Sprintf("%s: after a warm-up of %v (--max-warm-up), %s", notSettled, took.Round(time.Second), why))
+					c.warnProcess(s, run, fmt.Sprintf("%s: after a warm-up of %v (--max-warm-up), %s", notSettled, took.Round(time.Second), why))
 				}
 			}
 			return nil
+		}
+	}
+}
+
+// warnProcess stores a warning for a system, and for those that rely on its warm-up because they share its process.
+func (c *comparison) warnProcess(s *System, run, text string) {
+	for _, other := range c.Systems {
+		if sharesProcess := s.PID > 0 && other.PID == s.PID; other.Name == s.Name || (sharesProcess && other.NoPasses) {
+			c.warn(&other, run, text)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -207,5 +209,37 @@ func TestCPUWithoutCompiler(t *testing.T) {
 		if got, ok := f.in(json.RawMessage(p50(1))); ok {
 			t.Errorf("%s is %v without a broker", name, got)
 		}
+	}
+}
+
+// Two systems share a JVM that never settles. Each is switched on before its runs, and is the baseline of the systems after it.
+func TestSystemsThatShareABroker(t *testing.T) {
+	setting := filepath.Join(t.TempDir(), "setting")
+	set := func(ms string) []string { return []string{"sh", "-c", `printf %s "$0" > "$1"`, ms, setting} }
+	o := options(t, new([]string), func(_ context.Context, program []string) (json.RawMessage, string, error) {
+		if !slices.Contains(program, "jvm:1") {
+			return json.RawMessage(p50(1)), "", nil
+		}
+		ms, err := os.ReadFile(setting)
+		return fmt.Appendf(nil, `{"broker":{"cpu_seconds":1,"compiler_seconds":1},"produce":{"latency":{"p50_ns":%s000000}}}`, ms), "", err
+	})
+	o.Scenario, _ = scenario.Parse("model", "title model\n"+oneRun)
+	o.MaxWarmUp, o.Now = time.Nanosecond, time.Now
+	o.Systems = []System{
+		{Side: Side{Name: "a"}, Address: "jvm:1", PID: 7, Before: set("2")},
+		{Side: Side{Name: "b"}, Address: "h:1", PID: 8, NoPasses: true},
+		{Side: Side{Name: "c", Baseline: true}, Address: "jvm:1", PID: 7, Before: set("8"), NoPasses: true},
+		{Side: Side{Name: "d"}, Address: "h:2", PID: 9, NoPasses: true},
+	}
+	out, err := Compare(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, a := range linesOf(t, out)[0].Advantages {
+		got = append(got, fmt.Sprintf("%s/%s %.0f %s", a.Of, a.Over, 1/a.Factor, a.Void))
+	}
+	if want := []string{"a/b 2 not settled on a", "a/d 2 not settled on a", "c/d 8 not settled on c"}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
