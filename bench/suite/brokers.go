@@ -17,6 +17,8 @@ import (
 const (
 	startTimeout = 5 * time.Minute // three JVMs on a busy machine
 	stopTimeout  = 30 * time.Second
+	// syncedWarmUp is the part of a JVM's warm-up in which it syncs.
+	syncedWarmUp = 10 * time.Second
 	// logTailBytes is how much of a broker's log is shown after a failure.
 	logTailBytes = 2 << 10
 )
@@ -59,21 +61,24 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 		return nil, fmt.Errorf("%s: %w\n%s", name, err, launch.Tail(b.Log, logTailBytes))
 	}
 	if d := brokerOf(name).warmUp; d > 0 && !r.cold {
-		return b, r.warmUp(ctx, b, d)
+		if err := r.warmUp(ctx, b, kafkaSynced, syncedWarmUp); err != nil {
+			return nil, err
+		}
+		return b, r.warmUp(ctx, b, kafkaUnsynced, d-syncedWarmUp)
 	}
 	return b, nil
 }
 
 // warmUp makes a new JVM compile the code that all scenarios share. Single records give it the most requests, and so few are in
 // flight that its compiler gets CPU time.
-func (r *runningBrokers) warmUp(ctx context.Context, b *runningBroker, d time.Duration) error {
-	fmt.Fprintf(r.progress, "suite: warming up %s for %v\n", b.name, d)
-	address, args := b.endpoint()
-	cmd := exec.CommandContext(ctx, r.programs.kbench, "e2e", "--bootstrap-server", address, "--driver", "raw", "--temporary-topic",
-		"--partitions", "12", "--producers", "2", "--pipeline", "2", "--batch-records", "1", "--warm-up", "0s", "--duration", d.String())
-	cmd.Args = append(cmd.Args, args...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("warm up %s: %w\n%s", b.name, err, out)
+func (r *runningBrokers) warmUp(ctx context.Context, b *runningBroker, setting string, d time.Duration) error {
+	fmt.Fprintf(r.progress, "suite: warming up %s for %v with %s\n", b.name, d, setting)
+	load := []string{r.programs.kbench, "e2e", "--bootstrap-server", b.Addr(), "--driver", "raw", "--temporary-topic",
+		"--partitions", "12", "--producers", "2", "--pipeline", "2", "--batch-records", "1", "--warm-up", "0s", "--duration", d.String()}
+	for _, command := range [][]string{r.programs.configure(b, setting), load} {
+		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
+			return fmt.Errorf("warm up %s: %w\n%s", b.name, err, out)
+		}
 	}
 	return nil
 }
@@ -90,26 +95,14 @@ func (b *runningBroker) start() (*launch.Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.Port, b.Secure = specs[0].Port, specs[0].Secure
+	b.Port = specs[0].Port
 	for _, s := range specs {
 		err = errors.Join(err, os.Mkdir(s.Dir, 0o755))
-	}
-	if brokerOf(b.name).tls {
-		err = errors.Join(err, launch.WriteCertificate(b.Dir))
 	}
 	if err != nil {
 		return nil, err
 	}
 	return launch.StartTogether(specs)
-}
-
-// endpoint returns the address for kbench, and the flags that it needs there.
-func (b *runningBroker) endpoint() (address string, args []string) {
-	if !brokerOf(b.name).tls {
-		return b.Addr(), nil
-	}
-	secure := launch.Spec{Port: b.Secure}
-	return secure.Addr(), []string{"--tls-ca", filepath.Join(b.Dir, launch.CertificateFile)}
 }
 
 // makeDir creates a broker's directory, or mounts an emulated volume there until stop.

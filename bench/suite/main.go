@@ -2,12 +2,12 @@
 // of bench/scenarios names, and runs kbench compare on them. The results of all scenarios gather in one directory:
 // results.json, report.html, table.md, summary.md.
 //
-//	go run ./bench/suite                    everything, in about half an hour
+//	go run ./bench/suite                    everything, in under half an hour
 //	go run ./bench/suite --quick            everything, one short round each
-//	go run ./bench/suite light start        these scenarios; results of others stay
+//	go run ./bench/suite commits start      these scenarios; results of others stay
 //	go run ./bench/suite --old ./kserver    also another build of kserver, to find regressions
 //
-// A JVM takes long to warm up, so scenarios with the same systems share their brokers. main.go has the options and the
+// A JVM takes long to warm up, so scenarios with the same Kafka share their brokers. main.go has the options and the
 // main loop, systems.go the compared systems, and brokers.go their processes. memory.go prepares the machine's memory.
 package main
 
@@ -53,6 +53,9 @@ type options struct {
 // maxWarmUp bounds the passes in which Kafka repeats a scenario until it has settled.
 const maxWarmUp = 25 * time.Second
 
+// limitsTime is how long each limit of the machine is measured.
+const limitsTime = 500 * time.Millisecond
+
 func main() { program.Main(newCommand()) }
 
 func newCommand() *cobra.Command {
@@ -79,7 +82,7 @@ func newCommand() *cobra.Command {
 	f.BoolVar(&o.built, "built", false, "build nothing, and use the programs that are already in --work")
 	f.BoolVar(&o.cold, "cold", false, "do not warm up Kafka's JVM")
 	f.IntVar(&o.rounds, "rounds", 3, "number of measured rounds")
-	f.DurationVar(&o.duration, "duration", 3*time.Second, "measured duration of each run")
+	f.DurationVar(&o.duration, "duration", 2*time.Second, "measured duration of each run")
 	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "duration of unmeasured load at the start of each run")
 	f.DurationVar(&o.prime, "prime", time.Second, "duration of the unmeasured first round, and of each pass of Kafka's warm-up")
 	f.Int64Var(&o.touchGiB, "touch", 4,
@@ -111,12 +114,12 @@ func (o *options) run(ctx context.Context, names []string) error {
 	return errors.Join(append(failed, ctx.Err())...)
 }
 
-// groupsOf returns the scenarios in groups that can share their brokers. A scenario that measures the start must have the machine
-// to itself.
+// groupsOf returns the scenarios in groups that can share their brokers: those with the same Kafka. A scenario that measures the start
+// must have the machine to itself.
 func groupsOf(scenarios []*scenario.Scenario) (groups [][]*scenario.Scenario) {
 	for _, s := range scenarios {
 		i := slices.IndexFunc(groups, func(g []*scenario.Scenario) bool {
-			return slices.Equal(g[0].Systems, s.Systems) && measuresStart(g[0]) == measuresStart(s)
+			return g[0].Systems[0] == s.Systems[0] && measuresStart(g[0]) == measuresStart(s)
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
@@ -258,21 +261,18 @@ func (o *options) takesPart(name string) bool {
 	return len(o.systems) == 0 || slices.Contains(o.systems, name)
 }
 
+// fillsDisk reports whether a scenario's main figure is a throughput that the disk bounds. The disk's own limit is then measured with it.
+func fillsDisk(s *scenario.Scenario) bool { return s.Shows[0].Of.Figure == "produce.mb" }
+
 // compare compares the systems of a scenario, and starts those of their brokers that do not run yet.
-func (o *options) compare(ctx context.Context, s *scenario.Scenario, running *runningBrokers) (err error) {
+func (o *options) compare(ctx context.Context, s *scenario.Scenario, running *runningBrokers) error {
 	file := filepath.Join(running.dir, "systems.json")
 	if err := o.writeSystems(ctx, s, running, file); err != nil {
 		return err
 	}
-	if s.Name == fullCacheScenario {
-		held, holdErr := holdMemory(fullCacheBytes)
-		defer func() { err = errors.Join(err, held.release()) }()
-		if holdErr != nil {
-			return fmt.Errorf("shrink the page cache: %w", holdErr)
-		}
-	}
 	// No run is repeated for the CPU time of other processes: the kernel's writeback and the emulated volume count as such.
-	cmd := exec.CommandContext(ctx, running.programs.kbench, "compare", "--systems", file, "--out", o.out, "--limits=false", "--max-others=0",
+	cmd := exec.CommandContext(ctx, running.programs.kbench, "compare", "--systems", file, "--out", o.out, "--max-others=0",
+		fmt.Sprintf("--limits=%t", fillsDisk(s)), "--limits-time", limitsTime.String(),
 		"--rounds", fmt.Sprint(o.rounds), "--duration", o.duration.String(), "--warm-up", o.warmUp.String(), "--prime", o.prime.String(),
 		"--max-warm-up", maxWarmUp.String(), fmt.Sprintf("--short=%t", o.short),
 		filepath.Join(o.root, "bench", "scenarios", s.Name+scenario.Extension))

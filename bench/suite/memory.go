@@ -21,12 +21,6 @@ const (
 	spareMemory = 1 << 30
 )
 
-// During fullCacheScenario, the page cache has only fullCacheBytes, so that a run fills it within seconds.
-const (
-	fullCacheScenario = "full-cache"
-	fullCacheBytes    = 1536 << 20
-)
-
 // heldMemory is memory that this process has written to, and that the page cache therefore cannot use.
 type heldMemory [][]byte
 
@@ -62,23 +56,6 @@ func touchMemory(most int64) error {
 		err = held.grow()
 	}
 	return errors.Join(err, held.release())
-}
-
-// holdMemory takes all available memory except the given bytes. The kernel's limit for unwritten data is a share of the available
-// memory, so it shrinks too. The caller releases the result, also after an error.
-func holdMemory(except int64) (held heldMemory, _ error) {
-	for {
-		available, err := readMeminfo("MemAvailable")
-		if err != nil || available < except+chunkBytes {
-			return held, err
-		}
-		if swap, _ := readMeminfo("SwapTotal"); swap > 0 {
-			return held, errors.New("the kernel would swap out the memory that the suite holds: switch swap off")
-		}
-		if err := held.grow(); err != nil {
-			return held, err
-		}
-	}
 }
 
 func readMeminfo(key string) (bytes int64, _ error) {

@@ -14,7 +14,4 @@ func TestMemory(t *testing.T) {
 	if err := touchMemory(chunkBytes); err != nil {
 		t.Error(err)
 	}
-	if held, err := holdMemory(1 << 60); err != nil || len(held) > 0 {
-		t.Errorf("%d chunks are held although less memory is available than must be left: %v", len(held), err)
-	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,12 +11,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"kserver/bench/internal/launch"
 	"kserver/cmd/kbench/scenario"
 )
 
 const scenarios = "../scenarios"
 
-// Every scenario compares Kafka with kserver with write caching and with kserver synced, in that order. Every system is used.
+// A scenario has the four systems in the order of the manual's columns, or two if durability makes no difference. Every system is used.
 func TestScenarios(t *testing.T) {
 	list, err := readScenarios(scenarios, nil)
 	if err != nil {
@@ -24,7 +26,8 @@ func TestScenarios(t *testing.T) {
 	used := map[string]bool{}
 	for _, s := range list {
 		where := strings.TrimPrefix(s.Systems[0], "kafka")
-		if want := []string{"kafka" + where, "kserver-cache" + where, "kserver" + where}; !slices.Equal(s.Systems, want) {
+		want := []string{"kafka" + where, "kserver-cache" + where, "kafka-sync" + where, "kserver" + where}
+		if !slices.Equal(s.Systems, want) && !slices.Equal(s.Systems, []string{"kafka", "kserver"}) {
 			t.Errorf("%s has the systems %q, want %q", s.Name, s.Systems, want)
 		}
 		for _, name := range s.Systems {
@@ -36,13 +39,10 @@ func TestScenarios(t *testing.T) {
 			t.Errorf("%s has no broker, no durability or no scenario: %+v", name, s)
 		}
 	}
-	if !slices.ContainsFunc(list, func(s *scenario.Scenario) bool { return s.Name == fullCacheScenario }) {
-		t.Errorf("no scenario is named %s", fullCacheScenario)
-	}
 }
 
 func TestGroups(t *testing.T) {
-	list, err := readScenarios(scenarios, []string{"light", "full-volume", "start", "keyed"})
+	list, err := readScenarios(scenarios, []string{"rate-1k", "full-volume", "start", "consumer"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,9 +93,34 @@ func TestOldBuild(t *testing.T) {
 	}
 }
 
+// Both Kafkas are one process, which is switched before each run, and which only the first warms up.
+func TestSyncedKafka(t *testing.T) {
+	running := &runningBrokers{programs: &programs{kserver: "echo", kafka: "echo"}}
+	process, err := (&launch.Spec{Command: "sleep 60"}).Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	running.list = []*runningBroker{{name: "kafka", process: process}}
+	defer func() { _ = running.stop() }() // sleep does not exit cleanly
+	s := &scenario.Scenario{Systems: []string{"kafka", "kafka-sync"}, Runs: []scenario.Run{{Command: scenario.Command{"produce"}}}}
+	file := filepath.Join(t.TempDir(), "systems.json")
+	if err := new(options).writeSystems(t.Context(), s, running, file); err != nil {
+		t.Fatal(err)
+	}
+	var got []entry
+	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &got) != nil {
+		t.Fatalf("%v: %s", err, text)
+	}
+	for i, setting := range []string{kafkaUnsynced, kafkaSynced} {
+		if e, second := got[i], i == 1; !slices.Contains(e.Before, setting) || e.Baseline != second || e.NoPasses != second {
+			t.Errorf("%+v", e)
+		}
+	}
+}
+
 func TestStartProgram(t *testing.T) {
 	p := &programs{kserver: "/bin/kserver", start: "/bin/start", kafka: "/peers/kafka.sh"}
-	want := []string{"/bin/start", "--binary", "/peers/kafka.sh", "--cmd", "{binary} run {dir} {port}", "--dir", "/d", "--runs", "1",
+	want := []string{"/bin/start", "--binary", "/peers/kafka.sh", "--cmd", p.spec("kafka").Command, "--dir", "/d", "--runs", "1",
 		"--restarts=false", "--prepare", "{binary} format {dir} {port}"}
 	if diff := cmp.Diff(want, p.startProgram("kafka", "/d")); diff != "" {
 		t.Error(diff)

@@ -20,23 +20,19 @@ type broker struct {
 	caching bool          // kserver acknowledges from the page cache
 	volume  bool          // keeps its data on an emulated cloud volume
 	three   bool          // a cluster of three nodes
-	tls     bool          // between those nodes, and for their clients
 	warmUp  time.Duration // of a new JVM, before its first scenario
 }
 
 // brokers are the processes by name. Several systems may share one.
 var brokers = map[string]broker{
-	"kafka":               {kafka: true, warmUp: 45 * time.Second},
-	"kserver-cache":       {caching: true},
-	"kserver":             {},
-	"kafka-volume":        {kafka: true, volume: true, warmUp: 35 * time.Second},
-	"kserver-volume":      {volume: true},
-	"kafka-3":             {kafka: true, three: true, warmUp: 100 * time.Second}, // three compilers share the CPUs
-	"kserver-cache-3":     {caching: true, three: true},
-	"kserver-3":           {three: true},
-	"kafka-3-tls":         {kafka: true, three: true, tls: true, warmUp: 100 * time.Second},
-	"kserver-cache-3-tls": {caching: true, three: true, tls: true},
-	"kserver-3-tls":       {three: true, tls: true},
+	"kafka":           {kafka: true, warmUp: 50 * time.Second},
+	"kserver-cache":   {caching: true},
+	"kserver":         {},
+	"kafka-volume":    {kafka: true, volume: true, warmUp: 40 * time.Second},
+	"kserver-volume":  {volume: true},
+	"kafka-3":         {kafka: true, three: true, warmUp: 100 * time.Second}, // three compilers share the CPUs
+	"kserver-cache-3": {caching: true, three: true},
+	"kserver-3":       {three: true},
 }
 
 // oldSuffix ends the names of the system and the broker that run the executable of --old.
@@ -52,6 +48,15 @@ const (
 	kafkaFormat    = "{binary} format {dir} {port}"
 )
 
+// shareHeartbeat lets a share group form within a second on a single node of either broker. With the default, that takes ten.
+var shareHeartbeat = []string{"group.share.heartbeat.interval.ms=500", "group.share.min.heartbeat.interval.ms=500"}
+
+// One warm Kafka is switched between these settings. They apply to all its topics, also the internal ones.
+const (
+	kafkaSynced   = "log.flush.interval.messages=1"
+	kafkaUnsynced = "log.flush.interval.messages=9223372036854775807" // its default
+)
+
 // writeCaching makes kserver acknowledge from the page cache.
 const writeCaching = "log.write.caching=true"
 
@@ -60,6 +65,7 @@ type system struct {
 	broker     string
 	durability string
 	topic      string // configuration of its topics, key=value; empty for the defaults
+	flush      string // Kafka only: kafkaSynced or kafkaUnsynced
 }
 
 // Where a record is when it is acknowledged.
@@ -70,17 +76,17 @@ const (
 )
 
 var systems = map[string]system{
-	"kafka":               {broker: "kafka", durability: pageCache},
-	"kserver-cache":       {broker: "kserver-cache", durability: pageCache},
-	"kserver":             {broker: "kserver", durability: synced},
-	"kafka-3":             {broker: "kafka-3", durability: pageCache + allReplicas},
-	"kserver-cache-3":     {broker: "kserver-cache-3", durability: pageCache + allReplicas},
-	"kserver-3":           {broker: "kserver-3", durability: synced + allReplicas},
-	"kafka-3-tls":         {broker: "kafka-3-tls", durability: pageCache + allReplicas},
-	"kserver-cache-3-tls": {broker: "kserver-cache-3-tls", durability: pageCache + allReplicas},
-	"kserver-3-tls":       {broker: "kserver-3-tls", durability: synced + allReplicas},
-	"kafka-volume":        {broker: "kafka-volume", durability: pageCache},
-	"kserver-volume":      {broker: "kserver-volume", durability: synced},
+	"kafka":             {broker: "kafka", durability: pageCache, flush: kafkaUnsynced},
+	"kafka-sync":        {broker: "kafka", durability: synced, flush: kafkaSynced},
+	"kserver-cache":     {broker: "kserver-cache", durability: pageCache},
+	"kserver":           {broker: "kserver", durability: synced},
+	"kafka-3":           {broker: "kafka-3", durability: pageCache + allReplicas, flush: kafkaUnsynced},
+	"kafka-sync-3":      {broker: "kafka-3", durability: synced + allReplicas, flush: kafkaSynced},
+	"kserver-cache-3":   {broker: "kserver-cache-3", durability: pageCache + allReplicas},
+	"kserver-3":         {broker: "kserver-3", durability: synced + allReplicas},
+	"kafka-volume":      {broker: "kafka-volume", durability: pageCache, flush: kafkaUnsynced},
+	"kafka-sync-volume": {broker: "kafka-volume", durability: synced, flush: kafkaSynced},
+	"kserver-volume":    {broker: "kserver-volume", durability: synced},
 	// A third volume would not fit in memory.
 	"kserver-cache-volume": {broker: "kserver-volume", durability: pageCache, topic: "write.caching=true"},
 }
@@ -95,10 +101,10 @@ func (s system) settings() (all []string) {
 	}
 	add(b.kafka, "heap 1 GiB, G1 with the flags of Kafka's start script")
 	add(b.caching, writeCaching)
+	add(s.flush == kafkaSynced, kafkaSynced)
 	add(s.topic != "", "topic "+s.topic)
 	add(b.volume, "XFS on an emulated volume of 0.9 ms, 3,000 IOPS and 125 MiB/s")
 	add(b.three, "three nodes, broker and controller each; replication factor 3, min.insync.replicas=2")
-	add(b.tls, "TLS for clients and replication")
 	return all
 }
 
@@ -115,7 +121,7 @@ func systemOf(name string) (system, error) {
 }
 
 // systemsOf returns the names of the systems that take part in a scenario. kbench compares the first with each of the others. That
-// is Kafka, or with --old the build that is compared with the old one.
+// is Kafka, or with --old the build that is compared with the old one. Without --old, synced Kafka is compared with those after it too.
 func (o *options) systemsOf(s *scenario.Scenario) []string {
 	names := slices.DeleteFunc(slices.Clone(s.Systems), func(name string) bool { return !o.takesPart(name) })
 	if o.old != "" && len(names) > 0 && strings.HasPrefix(names[len(names)-1], "kserver") {
@@ -135,6 +141,8 @@ type entry struct {
 	PID        int                 `json:"pid,omitempty"`
 	Dir        string              `json:"dir"`
 	Args       []string            `json:"args,omitempty"`
+	Baseline   bool                `json:"baseline,omitempty"`
+	Before     []string            `json:"before,omitempty"`
 	NoPasses   bool                `json:"no_passes,omitempty"`
 	Programs   map[string][]string `json:"programs,omitempty"`
 }
@@ -155,7 +163,9 @@ func (o *options) writeSystems(ctx context.Context, s *scenario.Scenario, runnin
 			return err
 		}
 		e := entry{Name: name, Durability: sys.durability, Settings: sys.settings(), Dir: running.dir}
-		e.NoPasses = o.cold || !brokerOf(sys.broker).kafka
+		warmedUp := slices.ContainsFunc(list, func(earlier entry) bool { return systems[earlier.Name].broker == sys.broker })
+		e.NoPasses = o.cold || !brokerOf(sys.broker).kafka || warmedUp
+		e.Baseline = sys.flush == kafkaSynced && o.old == ""
 		if e.Version, err = o.versionOf(ctx, running.programs, sys.broker); err != nil {
 			return err
 		}
@@ -182,12 +192,20 @@ func (e *entry) place(ctx context.Context, sys system, running *runningBrokers) 
 	if err != nil {
 		return err
 	}
-	e.Address, e.Args = b.endpoint()
-	e.PID, e.Dir = b.process.PID(), b.Dir
+	e.Address, e.PID, e.Dir = b.Addr(), b.process.PID(), b.Dir
+	if sys.flush != "" {
+		e.Before = running.programs.configure(b, sys.flush)
+	}
 	if sys.topic != "" {
 		e.Args = append(e.Args, "--topic-config", sys.topic)
 	}
 	return nil
+}
+
+// configure returns the command that changes a setting of all nodes of a running broker. The nodes apply it before they learn of any
+// later topic, because both are records of the metadata log.
+func (p *programs) configure(b *runningBroker, setting string) []string {
+	return []string{p.kserver, "config", "set", "broker", "default", setting, "--bootstrap-server", b.Addr()}
 }
 
 // startProgram returns the program that measures the start of a broker.
@@ -228,30 +246,16 @@ func (o *options) versionOf(ctx context.Context, p *programs, name string) (stri
 	return version, nil
 }
 
-// tlsSettings make a cluster use TLS for clients and replication. Each node's {dir} is in the cluster's, which has the certificate.
-var tlsSettings = []string{
-	"listeners=" + launch.ForClients + ",SSL://{host}:{secure}," + launch.ForControllers,
-	"advertised.listeners=" + launch.ForClients + ",SSL://{host}:{secure}",
-	"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL", "inter.broker.listener.name=SSL",
-	"ssl.keystore.type=PEM", "ssl.keystore.location={dir}/../" + launch.KeyFile,
-	"ssl.truststore.type=PEM", "ssl.truststore.location={dir}/../" + launch.CertificateFile,
-}
-
 // spec returns how to start a broker.
 func (p *programs) spec(name string) launch.Spec {
 	b, command := brokerOf(name), kserverCommand
 	switch {
 	case b.three:
-		settings := []string{"group.initial.rebalance.delay.ms=0", "log.segment.delete.delay.ms=100"}
-		if b.tls {
-			settings = append(settings, tlsSettings...)
-		}
-		command = launch.NodeCommand(b.kafka, 3, settings...)
-		if b.tls && b.kafka {
-			command += launch.KafkaTLS
-		}
+		command = launch.NodeCommand(b.kafka, 3, "group.initial.rebalance.delay.ms=0", "log.segment.delete.delay.ms=100")
 	case b.kafka:
-		command = kafkaCommand
+		command = kafkaCommand + " " + strings.Join(shareHeartbeat, " ")
+	default:
+		command += " --override " + strings.Join(shareHeartbeat, " --override ")
 	}
 	if b.caching {
 		command += " --override " + writeCaching

@@ -52,11 +52,6 @@ func (s *Spec) Nodes(n int) ([]Spec, error) {
 				return nil, err
 			}
 		}
-		if strings.Contains(s.Command, "{secure}") {
-			if err := FreePorts(&node.Secure); err != nil {
-				return nil, err
-			}
-		}
 		voters[i] = node.Voter()
 	}
 	for i := range nodes {

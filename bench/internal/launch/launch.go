@@ -3,8 +3,8 @@
 //
 // The command line is a template, so that any broker can be tested. Its words are separated by
 // spaces, and {binary}, {dir}, {host}, {port}, {metrics} and {backend} are replaced. For
-// a node of a cluster, so are {node} (its number, from 1), {controller} (its controller port),
-// {secure} (a further free port) and {voters} (controller.quorum.voters).
+// a node of a cluster, so are {node} (its number, from 1), {controller} (its controller port)
+// and {voters} (controller.quorum.voters).
 //
 // Concurrency: a Process is safe for concurrent use.
 package launch
@@ -51,7 +51,6 @@ type Spec struct {
 	// These fields apply only to a node of a cluster.
 	Node       int
 	Controller int
-	Secure     int // the port of a second listener; 0 unless the command has one
 	Voters     string
 }
 
@@ -60,7 +59,7 @@ type Spec struct {
 func (s *Spec) Args() ([]string, error) {
 	r := strings.NewReplacer("{binary}", s.Binary, "{dir}", s.Dir, "{port}", strconv.Itoa(s.Port),
 		metricsPlaceholder, strconv.Itoa(s.Metrics), "{backend}", s.Backend, "{host}", s.host(),
-		"{node}", strconv.Itoa(s.Node), "{controller}", strconv.Itoa(s.Controller), "{secure}", strconv.Itoa(s.Secure), "{voters}", s.Voters)
+		"{node}", strconv.Itoa(s.Node), "{controller}", strconv.Itoa(s.Controller), "{voters}", s.Voters)
 	words := strings.Fields(s.Command)
 	if len(words) == 0 {
 		return nil, errors.New("the command is empty")

@@ -1,7 +1,10 @@
 package manual
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -19,13 +22,17 @@ var overviewRows = []struct{ title, detail, unit, scenario, figure string }{
 	{"Time to start", "shorter is better", "ms", "start", "first-ack"},
 }
 
-var overviewBars = [systemCount]struct{ name, colour string }{
-	{"Kafka, unsynced", "#afb8c1"}, {"kserver, write caching", "#80ccff"}, {"kserver, synced (default)", "#0969da"},
+// overviewBars are the systems, without the suffixes of their names.
+var overviewBars = []struct{ system, name, colour string }{
+	{"kafka", "Kafka (default)", "#c8d1da"}, {"kserver-cache", "kserver, write caching", "#80ccff"},
+	{"kafka-sync", "Kafka, synced", "#6e7781"}, {"kserver", "kserver, synced (default)", "#0969da"},
 }
 
-// The chart in README.md shows what the result set holds. Each row has three bars, and its own scale.
+var systemSuffix = regexp.MustCompile(`-(3|volume)$`)
+
+// The chart in README.md shows what the result set holds. Each row has a bar for each of its systems, and its own scale.
 func TestOverviewChart(t *testing.T) {
-	const legendHeight, rowHeight, barHeight, barsAt, longestBar, legendStep = 48, 62, 14, 260, 270, 190
+	const legendHeight, rowGap, barHeight, barStep, barsAt, longestBar, legendStep = 48, 16, 14, 16, 260, 270, 175
 	results := readResults(t)
 	var svg strings.Builder
 	element := func(format string, args ...any) { fmt.Fprintf(&svg, format+"\n", args...) }
@@ -33,32 +40,44 @@ func TestOverviewChart(t *testing.T) {
 		element(`<rect x="%d" y="%d" width="%.0f" height="%d" fill="%s"/>`, x, y, width, barHeight, colour)
 		element(`<text x="%.0f" y="%d">%s</text>`, float64(x)+width+6, y+12, label)
 	}
-	element(`<svg xmlns="http://www.w3.org/2000/svg" width="740" height="%[1]d" viewBox="0 0 740 %[1]d"`,
-		legendHeight+len(overviewRows)*rowHeight)
-	element(`  font-family="Helvetica,Arial,sans-serif" font-size="13" fill="#1f2328">`)
-	element(`<rect width="100%%" height="100%%" fill="#fff"/>`)
 	for i, b := range overviewBars {
 		bar(16+i*legendStep, 14, barHeight, b.colour, b.name)
 	}
-	for i, row := range overviewRows {
-		top := legendHeight + i*rowHeight
-		element(`<text x="16" y="%d" font-size="14" font-weight="bold">%s</text>`, top+18, row.title)
-		element(`<text x="16" y="%d" fill="#59636e">%s</text>`, top+37, row.detail)
+	top := legendHeight
+	for _, row := range overviewRows {
 		cells, err := results.cells(row.scenario, row.figure)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for j, c := range cells {
+		cells = slices.DeleteFunc(cells, func(c cell) bool { return c.system == "" })
+		middle := top + len(cells)*barStep/2
+		element(`<text x="16" y="%d" font-size="14" font-weight="bold">%s</text>`, middle-5, row.title)
+		element(`<text x="16" y="%d" fill="#59636e">%s</text>`, middle+13, row.detail)
+		longest := slices.MaxFunc(cells, func(a, b cell) int { return cmp.Compare(a.mean, b.mean) }).mean
+		for _, b := range overviewBars {
+			i := slices.IndexFunc(cells, func(c cell) bool { return systemSuffix.ReplaceAllString(c.system, "") == b.system })
+			if i < 0 {
+				continue
+			}
+			c := cells[i]
 			if c.mean == 0 {
-				t.Fatalf("%s: %s was not measured", row.title, overviewBars[j].name)
+				t.Fatalf("%s: %s was not measured", row.title, b.name)
 			}
 			label := c.figure() + " " + row.unit
 			if c.verdict != "" {
 				label += " (" + c.verdict + ")"
 			}
-			bar(barsAt, top+j*(barHeight+2), longestBar*c.mean/max(cells[0].mean, cells[1].mean, cells[2].mean), overviewBars[j].colour, label)
+			bar(barsAt, top, longestBar*c.mean/longest, b.colour, label)
+			top += barStep
 		}
+		top += rowGap
 	}
-	element(`</svg>`)
-	checkGenerated(t, "docs/overview.svg", svg.String())
+	checkGenerated(t, "docs/overview.svg", fmt.Sprintf(overviewFrame, top, svg.String()))
 }
+
+// overviewFrame takes the height and the elements.
+const overviewFrame = `<svg xmlns="http://www.w3.org/2000/svg" width="740" height="%[1]d" viewBox="0 0 740 %[1]d"
+  font-family="Helvetica,Arial,sans-serif" font-size="13" fill="#1f2328">
+<rect width="100%%" height="100%%" fill="#fff"/>
+%[2]s</svg>
+`
