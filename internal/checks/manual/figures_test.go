@@ -21,6 +21,7 @@ var (
 	measuredRow = regexp.MustCompile(`(?m)^(\|[^|\n]*<!-- (\S+) (\S+) --> \|).*$`)
 	winner      = regexp.MustCompile(`^(kserver|kafka)\S* (\S+x) better`)
 	diskLine    = regexp.MustCompile(`^\* the disk's own limit: (\S+) MB/s`)
+	rateMissed  = regexp.MustCompile(`^\* warning for \S+ on (\S+): rate missed`)
 	longNumber  = regexp.MustCompile(`((?:^|[^\d.])\d{1,3})(\d{3})\b`)
 )
 

@@ -15,6 +15,7 @@ type resultSet map[string]*resultTable
 type resultTable struct {
 	columns []string            // the systems, and then the pairs that have verdicts
 	lines   map[string][]string // the cells of those columns
+	behind  []string            // the systems that have missed the scenario's rate
 	disk    float64             // its own limit in MB/s; 0 if that was not measured
 }
 
@@ -34,6 +35,8 @@ func parseResults(table string) resultSet {
 			set[name] = t
 		} else if m := diskLine.FindStringSubmatch(row); m != nil {
 			t.disk = meanOf(m[1])
+		} else if m := rateMissed.FindStringSubmatch(row); m != nil {
+			t.behind = append(t.behind, m[1])
 		} else if strings.HasPrefix(row, "| | ") {
 			t.columns = cells
 		} else if strings.HasPrefix(row, "| ") {
@@ -71,7 +74,7 @@ func (t *resultTable) verdict(line, kafka, kserver string) string {
 type cell struct {
 	system  string  // empty for a ratio
 	mean    float64 // 0 if it was not measured
-	verdict string  // empty for Kafka
+	verdict string  // empty for a Kafka that has held the rate
 	blank   bool    // the figure does not apply
 }
 
@@ -115,6 +118,9 @@ func (set resultSet) cells(scenario, figure string) (cells []cell, _ error) {
 			kafka = system
 		} else {
 			c.verdict = t.verdict(line, kafka, system)
+		}
+		if slices.Contains(t.behind, system) {
+			c.verdict = "rate missed"
 		}
 		cells = append(cells, c)
 	}
@@ -167,6 +173,14 @@ func TestFigureCells(t *testing.T) {
 
 * the disk's own limit: 1234 MB/s in synced appends of 1 MiB
 
+## rate
+
+| | kafka | kserver | kafka against kserver |
+|---|---|---|---|
+| produce p50, ms | 900 | 2 | no verdict: rate missed on kafka |
+
+* warning for load on kafka: rate missed: the cluster acknowledged 50 % of the records per second that were asked for
+
 ## start
 
 | | kafka | kserver | kafka against kserver |
@@ -179,6 +193,7 @@ func TestFigureCells(t *testing.T) {
 		{"three-s", "p50"}:       "[4 2 (**2x better**) 8 1 (CPUs full) 0.25 (**4x better**)]",
 		{"three-s", "p99"}:       "[4 - (no verdict) 8 - (CPUs full) - (no verdict)]",
 		{"three-s", "disk"}:      "[  1,234 1,234 ]",
+		{"rate", "p50"}:          "[900 (rate missed) 2 (no verdict)]",
 		{"start", "rss"}:         "[8 2 (**4x better**)]",
 	} {
 		if cells, err := parseResults(table).cells(row[0], row[1]); err != nil || fmt.Sprint(cells) != want {
