@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"kserver/bench/internal/launch"
@@ -76,9 +77,17 @@ func (r *runningBrokers) warmUp(ctx context.Context, b *runningBroker, setting s
 	load := []string{r.programs.kbench, "e2e", "--bootstrap-server", b.Addr(), "--driver", "raw", "--temporary-topic",
 		"--partitions", "12", "--producers", "2", "--pipeline", "2", "--batch-records", "1", "--warm-up", "0s", "--duration", d.String()}
 	for _, command := range [][]string{r.programs.configure(b, setting), load} {
-		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
-			return fmt.Errorf("warm up %s: %w\n%s", b.name, err, out)
+		if err := execute(ctx, command); err != nil {
+			return fmt.Errorf("warm up %s: %w", b.name, err)
 		}
+	}
+	return nil
+}
+
+// execute runs a command, and adds its output to an error.
+func execute(ctx context.Context, command []string) error {
+	if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", strings.Join(command, " "), err, out)
 	}
 	return nil
 }

@@ -249,9 +249,7 @@ func (o *options) build(ctx context.Context, scenarios []*scenario.Scenario) (*p
 		}
 	}
 	if needsKafka {
-		if out, err := exec.CommandContext(ctx, p.kafka, "setup").CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%s setup: %w\n%s", p.kafka, err, out)
-		}
+		return p, execute(ctx, []string{p.kafka, "setup"})
 	}
 	return p, nil
 }

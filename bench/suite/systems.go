@@ -193,13 +193,14 @@ func (e *entry) place(ctx context.Context, sys system, running *runningBrokers) 
 		return err
 	}
 	e.Address, e.PID, e.Dir = b.Addr(), b.process.PID(), b.Dir
-	if sys.flush != "" {
-		e.Before = running.programs.configure(b, sys.flush)
-	}
 	if sys.topic != "" {
 		e.Args = append(e.Args, "--topic-config", sys.topic)
 	}
-	return nil
+	if sys.flush == "" {
+		return nil
+	}
+	e.Before = running.programs.configure(b, sys.flush)
+	return execute(ctx, running.programs.configure(b, kafkaUnsynced)) // the setup is not measured, and syncs would only slow it
 }
 
 // configure returns the command that changes a setting of all nodes of a running broker. The nodes apply it before they learn of any

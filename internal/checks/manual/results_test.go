@@ -165,7 +165,7 @@ func TestFigureCells(t *testing.T) {
 | | kafka | kserver-cache | kafka-sync | kserver | kafka against kserver-cache | kafka against kserver | kafka-sync against kserver |
 |---|---|---|---|---|---|---|---|
 | produced, MB/s | 2000 (1-3) | 4000 | 250 | 1000 | kserver-cache 2x better (1-3) | kafka 2x better (1-3) | kserver 4x better (3-5) |
-| sustained, MB/s | 3 | 3 | 1 | 2 | equal within 5 % | no verdict: not settled on kafka | undecided, from kafka-sync 1x to kserver 3x better |
+| sustained, MB/s | 3 | 3 | 1 | 2 | equal within 5 % | no verdict: not settled on kafka | undecided, the rounds vary too much |
 | produce p50, ms | 4 | 2 | 8 | 1 | kserver-cache 2x better (2-2) | kserver 4x better (4-4) | kserver 8x better (8-8) |
 | produce p99, ms | 4 | - | 8 | - | no verdict: faults on kserver-cache | - | - |
 | broker CPU, cores | 1 | 1 | 1.2 (1-1.4) | 1 | - | - | - |

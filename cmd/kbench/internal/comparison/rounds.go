@@ -144,9 +144,6 @@ func (o *Options) Check() error {
 func (c *comparison) setUp(ctx context.Context, s *System) error {
 	for _, command := range c.Scenario.Setup {
 		c.say("%s: setup    %-12s %s", c.Scenario.Name, s.Name, command)
-		if err := runBefore(ctx, s); err != nil {
-			return err
-		}
 		result, fault, err := c.Exec(ctx, c.program(s, command, turn{duration: c.Prime}))
 		if err == nil && fault != "" {
 			err = errors.New(fault)

@@ -33,8 +33,8 @@ type System struct {
 	RemoteBrokers []string `json:"remote_brokers,omitempty"`
 	// Args are added to every command of kbench on this system.
 	Args []string `json:"args,omitempty"`
-	// Before is a program, with arguments, that runs before every command on this system. With it, systems that differ in a dynamic
-	// setting can share a broker.
+	// Before is a program, with arguments, that precedes every run on this system, but not the setup. With it, systems that differ in a
+	// dynamic setting can share a broker.
 	Before []string `json:"before,omitempty"`
 	// Prime is the duration of each run in the unmeasured first round, for systems that need a longer warm-up; 0 uses Options.Prime.
 	Prime time.Duration `json:"prime_ns,omitempty"`

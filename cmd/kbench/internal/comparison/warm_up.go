@@ -29,7 +29,9 @@ const (
 )
 
 // steadyFigures are those that vary little from one run of a warm system to the next. A p99 does not.
-var steadyFigures = []string{"produce.mb", "produce.p50", "transactions.p50", "offsets", "rebalance", "consume.mb", "e2e.p50", "broker.cpu_gb"}
+var steadyFigures = []string{
+	"produce.mb", "produce.p50", "transactions.p50", "offsets", "rebalance", "consume.mb", "e2e.p50", "broker.cpu_gb",
+}
 
 // repeatable reports whether a pass can run r: its command takes only the given time, and can use a topic twice.
 func repeatable(r *scenario.Run) bool {
