@@ -28,7 +28,7 @@ var brokers = map[string]broker{
 	"kafka":           {kafka: true, warmUp: 50 * time.Second},
 	"kserver-cache":   {caching: true},
 	"kserver":         {},
-	"kafka-volume":    {kafka: true, volume: true, warmUp: 40 * time.Second},
+	"kafka-volume":    {kafka: true, volume: true, warmUp: 30 * time.Second},
 	"kserver-volume":  {volume: true},
 	"kafka-3":         {kafka: true, three: true, warmUp: 100 * time.Second}, // three compilers share the CPUs
 	"kserver-cache-3": {caching: true, three: true},
