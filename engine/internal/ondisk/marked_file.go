@@ -5,8 +5,8 @@ import (
 	"kserver/pagecache"
 )
 
-// MarkedFile is a file of batches that keeps its marks true: it tells them of everything that may load a page from the disk.
-// Code that reads from its descriptor must call BeforeRead.
+// MarkedFile is a file of batches that keeps its marks true: it tells them of each read, which may load pages from the disk.
+// Code that appends to it, or reads from its descriptor, must call BeforeRead.
 type MarkedFile struct {
 	vfs.File
 	Marks *pagecache.Marks
@@ -33,12 +33,6 @@ func BeforeRead(f vfs.File, off int64, n int) {
 func (f *MarkedFile) ReadAt(p []byte, off int64) (int, error) {
 	BeforeRead(f, off, len(p))
 	return f.File.ReadAt(p, off)
-}
-
-// WriteAt implements vfs.File. To append to a page that is missing, the kernel reads it.
-func (f *MarkedFile) WriteAt(p []byte, off int64) (int, error) {
-	BeforeRead(f, off, 1)
-	return f.File.WriteAt(p, off)
 }
 
 // Truncate implements vfs.File.

@@ -38,7 +38,10 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	if err := l.env.FS.KeepSpares(); err != nil && tiesUp && l.spaceClass() != disk.ForMetadata {
 		return l.appendFailed(err)
 	}
-	start := s.Size()
+	start, now := s.Size(), l.env.NowMs()
+	if !s.Fresh(start, now) { // to append to a page that is missing, the kernel reads it
+		ondisk.BeforeRead(f, start, 1)
+	}
 	if n, err := f.WriteAt(b, start); err != nil {
 		// Only this request fails, unless its bytes cannot be removed. The removal is synced at once, because the segment may
 		// get no later sync: a crash would then bring back a torn batch in the middle of the log.
@@ -49,7 +52,6 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		}
 		return l.appendFailed(err)
 	}
-	now := l.env.NowMs()
 	s.NoteAppend(b, now, sum.maxTimestamp)
 	ondisk.MarksOf(f).Wrote(start, start+int64(len(b)), sum.last+1)
 	if err := l.noteBatches(s, b, start, cfg, now); err != nil {
