@@ -32,12 +32,14 @@ const (
 	sendBytes = 70_001
 )
 
-func newMarkedLog(t *testing.T) *markedLog {
+func newMarkedLog(t *testing.T) *markedLog { return newMarkedLogOf(t, markedBatches, 50_000) }
+
+func newMarkedLogOf(t *testing.T, batches, padBytes int) *markedLog {
 	l := &markedLog{t: t, dir: t.TempDir(), clock: newManualClock()}
 	l.open()
 	t.Cleanup(l.close)
-	for range markedBatches {
-		appendBatch(t, l.Log, batchSpec{PadBytes: 50_000})
+	for range batches {
+		appendBatch(t, l.Log, batchSpec{PadBytes: padBytes})
 	}
 	r := l.read(0, 1<<30)
 	defer r.Release()
@@ -197,7 +199,6 @@ func TestMarkedRecordsThatRotAreNotServed(t *testing.T) {
 		"a read on a loop": func(_ *markedLog, r *Range) {
 			_ = ondisk.ReadFull(partlog.SegmentOf(r).File(), make([]byte, r.Len()), 0, true)
 		},
-		"an append": func(l *markedLog, _ *Range) { appendBatch(l.t, l.Log, batchSpec{}) },
 	} {
 		for _, batch := range []int{1, markedBatches - 1} {
 			t.Run(name, func(t *testing.T) {
@@ -216,6 +217,18 @@ func TestMarkedRecordsThatRotAreNotServed(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestRecordsThatRotBeforeAnAppendAreNotServed(t *testing.T) {
+	l := newMarkedLogOf(t, 1, 100)
+	r := l.read(0, 1)
+	defer r.Release()
+	r.SetForConsumer()
+	l.rot(int64(len(l.want) - 1))
+	appendBatch(t, l.Log, batchSpec{}) // to the same page, which the kernel reads
+	if got, err := l.send(r).finish(); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("%d bytes, %v", len(got), err)
 	}
 }
 
