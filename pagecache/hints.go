@@ -67,6 +67,9 @@ func wholePages(off, n int64) span {
 // noCachestat is set once the kernel has refused cachestat(2), or it is known to be wrong.
 var noCachestat atomic.Bool
 
+// HasCachestat reports whether cachestat(2) is in use. Otherwise an exact probe takes three system calls and the lock of the memory map.
+func HasCachestat() bool { return !noCachestat.Load() }
+
 // distrustCachestatOn stops the use of cachestat(2) if fd is on overlayfs, as a container's files are without a
 // volume. The call then counts the pages of the overlay's own inode, which has none.
 func distrustCachestatOn(fd int) {

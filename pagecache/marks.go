@@ -13,14 +13,21 @@ const (
 	// unwatchedTime is how long the marks of a file last if nothing reports its use by other programs. It assumes that no page is
 	// evicted, and read again by another program, within that time after this process wrote or verified it.
 	unwatchedTime = time.Minute
+	// watchedTime is how long they last otherwise. It limits the harm if a page is evicted between a probe and the read that follows.
+	watchedTime = 15 * time.Minute
 	// verifyTime is the longest time from reading bytes to marking them. No page is assumed to be evicted so soon after its use.
 	verifyTime = time.Second
-	// lookAheadTime spaces the probes ahead of a reader that makes many small reads.
-	lookAheadTime = time.Millisecond
+	// The probes ahead of readers take one part in lookAheadShare of the time, within these limits of the pause between them.
+	lookAheadShare                       = 30
+	minLookAheadPause, maxLookAheadPause = time.Millisecond, 100 * time.Millisecond
+	// lookAheadStep is the unit in which such a probe ends marks.
+	lookAheadStep = 32 << 20
+	// askTime spaces the leases on a file that other programs keep using. An open with O_NONBLOCK fails while one is held.
+	askTime = time.Second
 )
 
 // Marks remembers which bytes of a file this process has written or verified, for as long as the page cache holds those very bytes.
-// They can be sent unread. A mark ends before its pages can come back from the disk:
+// They can be sent unread. There are two ways for a page to come back from the disk, and both end its mark first:
 //
 //   - This process calls BeforeRead before each read of the file. That ends the marks of all missing pages that the read, or the
 //     kernel's read-ahead after it, could load.
@@ -38,8 +45,10 @@ type Marks struct {
 	others  others
 	ownUses int // calls of AsOwn that are running
 
-	lookedAhead   span // the last probe ahead of a reader
-	lookedAheadAt time.Time
+	askedAt time.Time // of the last lease
+
+	lookedAheadFrom int64 // the position of the last probe ahead of a reader
+	nextLookAhead   time.Time
 }
 
 // mark is a span of marked bytes, with the note that was given for its end.
@@ -137,14 +146,12 @@ func (m *Marks) Trusted(fd int, off, n int64) (end, note int64, ok bool) {
 	// In this order: whoever has loaded a page that the probe finds has ended its mark, or opened the file, before that.
 	m.BeforeRead(fd, off, n)
 	m.w.drain()
-	if m.state() == othersSeen {
-		m.askForOthers(fd)
+	if m.mayAskAgain() {
+		m.AskForOthers(fd)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Without cachestat(2), this may be a sandbox that calls every page cached.
-	timeless := m.others == othersAbsent && !noCachestat.Load()
-	if m.others == othersSeen || (!timeless && len(m.marks) > 0 && m.w.now().Sub(m.oldest) >= unwatchedTime) {
+	if len(m.marks) > 0 && m.w.now().Sub(m.oldest) >= m.lifetimeLocked() {
 		m.clearLocked()
 	}
 	for _, k := range m.marks {
@@ -155,36 +162,55 @@ func (m *Marks) Trusted(fd int, off, n int64) (end, note int64, ok bool) {
 	return 0, 0, false
 }
 
+// lifetimeLocked returns the time after which all marks end.
+func (m *Marks) lifetimeLocked() time.Duration {
+	switch {
+	case m.others == othersSeen:
+		return 0
+	case m.others == othersUnknown, !HasCachestat(): // a sandbox without that call may report every page as cached
+		return unwatchedTime
+	}
+	return watchedTime
+}
+
 // BeforeRead must precede each system call that may load some of the n bytes at off from the disk.
 func (m *Marks) BeforeRead(fd int, off, n int64) {
 	if m == nil {
 		return
 	}
-	end := off + n
 	// The kernel reads ahead only from a page that is missing, or that nobody has read since it was loaded. A marked page is neither.
-	if !m.endMissing(fd, span{off - off%pageBytes, end}) && m.mustLookAhead(end) {
-		m.endMissing(fd, span{end, end + scanLead + pieceBytes})
+	if marked, lost := m.endMissing(fd, span{off - off%pageBytes, off + n}); !marked {
+		m.lookAhead(fd, off+n, lost)
 	}
 }
 
-// mustLookAhead reports whether the marks after the position need a probe, and notes that they get one.
-func (m *Marks) mustLookAhead(position int64) bool {
+// lookAhead ends the marks after a position that have lost a page. It goes to the end of the file, because read_ahead_kb has no
+// limit. It does nothing if that was just done, unless a lost page shows that there has been an eviction since.
+func (m *Marks) lookAhead(fd int, position int64, lost bool) {
+	m.mu.Lock()
+	end, from, next := int64(0), m.lookedAheadFrom, m.nextLookAhead
+	if n := len(m.marks); n > 0 {
+		end = m.marks[n-1].to
+	}
+	m.mu.Unlock()
+	if end <= position {
+		return
+	}
+	began := m.w.now()
+	if justDone := from <= position && began.Before(next); justDone && !lost {
+		return
+	}
+	for at := position; at < end; at += lookAheadStep {
+		m.endMissing(fd, span{at, at + lookAheadStep})
+	}
+	pause := min(max(minLookAheadPause, lookAheadShare*m.w.now().Sub(began)), maxLookAheadPause)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.marks) == 0 || m.marks[len(m.marks)-1].to <= position {
-		return false
-	}
-	now := m.w.now()
-	near := m.lookedAhead.from <= position && position < m.lookedAhead.to
-	if near && now.Sub(m.lookedAheadAt) < lookAheadTime {
-		return false
-	}
-	m.lookedAhead, m.lookedAheadAt = span{position, position + pieceBytes}, now
-	return true
+	m.lookedAheadFrom, m.nextLookAhead = position, began.Add(pause)
 }
 
-// endMissing ends the marks within s that have lost a page. It reports whether all of s is still marked.
-func (m *Marks) endMissing(fd int, s span) (marked bool) {
+// endMissing ends the marks within s that have lost a page. It reports whether all of s is still marked, and whether a mark has ended.
+func (m *Marks) endMissing(fd int, s span) (marked, lost bool) {
 	var marks [maxMarks]mark
 	m.mu.Lock()
 	n := copy(marks[:], m.marks)
@@ -196,9 +222,10 @@ func (m *Marks) endMissing(fd int, s span) (marked bool) {
 			marked = shared == s
 		default:
 			m.endWithin(shared)
+			lost = true
 		}
 	}
-	return marked
+	return marked, lost
 }
 
 // endWithin ends the marks of s.

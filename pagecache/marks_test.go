@@ -55,7 +55,7 @@ func TestNoMarkOutlastsItsPages(t *testing.T) {
 		m, model, now := modelMarks(pages)
 		trusted := int64(0)
 		for step := range 300 {
-			*now = now.Add(lookAheadTime)
+			*now = now.Add(minLookAheadPause)
 			off := r.Int64N(pages) * pageBytes
 			n := min((1+r.Int64N(12))*pageBytes, pages*pageBytes-off)
 			switch r.IntN(8) {
@@ -105,18 +105,36 @@ func isTrusted(m *Marks, fd int, n int64) bool {
 	return ok && end >= n
 }
 
-func TestMarksWithoutAWatchLastAMinute(t *testing.T) {
-	for _, state := range []others{othersAbsent, othersUnknown} {
+func TestMarksExpire(t *testing.T) {
+	defer noCachestat.Store(noCachestat.Load())
+	for _, c := range []struct {
+		others      others
+		noCachestat bool
+		lifetime    time.Duration
+	}{{othersAbsent, false, 15 * time.Minute}, {othersAbsent, true, time.Minute}, {othersUnknown, false, time.Minute}} {
 		m, model, now := modelMarks(1)
-		m.others = state
+		m.others = c.others
+		noCachestat.Store(c.noCachestat)
 		model.set(0, 1, true)
 		m.Wrote(0, 100, 0)
-		*now = now.Add(unwatchedTime - 1)
+		*now = now.Add(c.lifetime - 1)
 		before := isTrusted(m, 0, 100)
 		*now = now.Add(1)
-		if after := isTrusted(m, 0, 100); !before || after != (state == othersAbsent && !noCachestat.Load()) {
-			t.Errorf("others %d: trusted before a minute %t, and then %t", state, before, after)
+		if after := isTrusted(m, 0, 100); !before || after {
+			t.Errorf("%+v: trusted before %t, and then %t", c, before, after)
 		}
+	}
+}
+
+func TestReadAheadHasNoLimit(t *testing.T) {
+	const size = 5 * lookAheadStep
+	m, model, _ := modelMarks(int(size / pageBytes))
+	model.set(0, size, true)
+	m.Wrote(pageBytes, size, 0)
+	m.BeforeRead(0, 0, 1)
+	model.set(0, size, false)
+	if m.BeforeRead(0, pageBytes, 1); len(m.marks) > 0 {
+		t.Errorf("the marks are %v", m.marks)
 	}
 }
 
@@ -174,12 +192,14 @@ func openAgain(t *testing.T, f *os.File) *os.File {
 }
 
 func TestAnotherProgramEndsTheMarks(t *testing.T) {
-	w := NewWarmer(Config{})
+	now := time.Unix(1, 0)
+	w := NewWarmer(Config{Now: func() time.Time { return now }})
 	defer w.Close()
 	f, m := markedFile(t, w)
 	other, neighbor := markedFile(t, w)
 	want := func(when string, m *Marks, trusted bool) {
 		t.Helper()
+		now = now.Add(askTime)
 		if isTrusted(m, int(f.Fd()), pageBytes) != trusted {
 			t.Errorf("%s: trusted is not %t", when, trusted)
 		}
@@ -191,6 +211,12 @@ func TestAnotherProgramEndsTheMarks(t *testing.T) {
 	openAgain(t, f).Close()
 	want("after another's open", m, false)
 	want("after a new verification", m, true)
+
+	var hidden *os.File
+	m.AsOwn(func() { hidden = openAgain(t, f) })
+	m.AskForOthers(int(f.Fd()))
+	want("after another's open beside an own one", m, false)
+	hidden.Close()
 
 	first, second := openAgain(t, f), openAgain(t, f) // their events merge
 	late := w.NewMarks(int(first.Fd()))               // a second watch of a file is refused

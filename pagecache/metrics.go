@@ -25,6 +25,7 @@ type Stats struct {
 	DroppedBytes uint64 // evicted after readers had passed them
 
 	VerifiedBytes uint64 // read to be verified, because they had no mark
+	Unwatched     uint64 // files that got marks without a watch
 
 	Commits uint64        // commits reported to the samplers
 	Yields  uint64        // reads that waited for commits
@@ -42,7 +43,7 @@ func (w *Warmer) Stats() Stats {
 		Resident: w.resident.Load(), Warmed: w.warmed.Load(), Stalled: w.stalled.Load(), Missed: w.missed.Load(),
 		Errors: w.failures.Load(), WarmedBytes: w.loadedBytes.Load(), AheadBytes: w.aheadBytes.Load(),
 		DroppedBytes: w.droppedBytes.Load(), Yields: w.yields.Load(), Yielded: time.Duration(w.yielded.Load()),
-		VerifiedBytes: w.watcher.verifiedBytes.Load(),
+		VerifiedBytes: w.watcher.verifiedBytes.Load(), Unwatched: w.watcher.unwatched.Load(),
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxWatches limits the watched files, because all programs of a user share fs.inotify.max_user_watches.
-const maxWatches = 8192
+// maxWatches limits the watched files, because all programs of a user share fs.inotify.max_user_watches: 8192 before Linux 5.11.
+const maxWatches = 4096
 
 // watcher tells Marks when another program opens or closes their file. inotify(7) queues the event before that program can read a
 // byte, and Trusted empties the queue, so there is no goroutine and no delay. Events merge and cannot be counted; whether the file
@@ -21,6 +21,7 @@ type watcher struct {
 	disk          disk
 	now           func() time.Time
 	verifiedBytes atomic.Uint64
+	unwatched     atomic.Uint64
 
 	mu     sync.Mutex
 	fd     int              // of inotify; valid while files is not nil
@@ -40,7 +41,10 @@ func (w *Warmer) NewMarks(fd int) *Marks {
 	if m.w.add(m, fd) {
 		m.others = othersSeen
 		m.w.list(m)
-		m.askForOthers(fd)
+		m.AskForOthers(fd)
+	}
+	if m.state() == othersUnknown {
+		m.w.unwatched.Add(1)
 	}
 	return m
 }
@@ -97,7 +101,8 @@ func (m *Marks) Close() {
 	m.learn(othersUnknown)
 }
 
-// AsOwn runs f, which opens or closes the file, and keeps the marks.
+// AsOwn runs f, which opens or closes the file, and keeps the marks. It also hides the other programs that open the file
+// meanwhile, so call AskForOthers after an open.
 func (m *Marks) AsOwn(f func()) {
 	if m != nil {
 		m.countOwnUses(1)
@@ -113,9 +118,28 @@ func (m *Marks) countOwnUses(change int) {
 	m.ownUses += change
 }
 
-// askForOthers finds out whether the file is open elsewhere. The kernel grants a write lease only if it is not; see fcntl(2).
-func (m *Marks) askForOthers(fd int) {
-	m.learn(othersAbsent) // first, so that an event after the lease prevails; it also ends what was marked so far
+// mayAskAgain reports whether other programs have been seen, and it is time to ask whether they are gone.
+func (m *Marks) mayAskAgain() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.others != othersSeen || m.w.now().Sub(m.askedAt) < askTime {
+		return false
+	}
+	m.askedAt = m.w.now()
+	return true
+}
+
+// AskForOthers finds out whether a watched file is open elsewhere. The kernel grants a write lease only if it is not; see fcntl(2).
+func (m *Marks) AskForOthers(fd int) {
+	if m == nil {
+		return
+	}
+	switch m.state() {
+	case othersUnknown:
+		return
+	case othersSeen:
+		m.learn(othersAbsent) // first, so that an event after the lease prevails; it also ends what was marked so far
+	}
 	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK)
 	if err == nil {
 		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)

@@ -61,6 +61,8 @@ func (c *catalogue) storage(src *Sources) {
 
 	ranges := c.counter("log_cold_ranges_total", "Consumer and follower reads of data not known to be in the page cache, by result: resident (in the page cache), warmed (read from disk first), stalled (sent without knowing whether it was cached), missed (evicted by the kernel), failed.", "result")
 	verified := c.counter("log_verified_bytes_total", "Record bytes read to verify them before a zero-copy send to a consumer.")
+	unwatched := c.counter("log_unwatched_files_total",
+		"Files of records opened without an inotify watch. Their records are verified once a minute.")
 	warmed := c.counter("log_warmed_bytes_total", "Record bytes read from disk into the page cache before they were sent.")
 	ahead := c.counter("log_read_ahead_bytes_total", "Record bytes read from disk before a consumer requested them (read-ahead).")
 	dropped := c.counter("log_dropped_bytes_total", "Record bytes evicted from the page cache after lagging consumers had read them.")
@@ -152,6 +154,7 @@ func (c *catalogue) storage(src *Sources) {
 		s.count(ranges, int64(w.Missed), "missed")
 		s.count(ranges, int64(w.Errors), "failed")
 		s.count(verified, int64(w.VerifiedBytes))
+		s.count(unwatched, int64(w.Unwatched))
 		s.count(warmed, int64(w.WarmedBytes))
 		s.count(ahead, int64(w.AheadBytes))
 		s.count(dropped, int64(w.DroppedBytes))

@@ -1,6 +1,7 @@
 package recordbatch
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 )
@@ -80,6 +81,12 @@ func (v *Verifier) Left() int {
 		return HeaderSize - v.filled
 	}
 	return v.left
+}
+
+// SamePending reports whether both have got the same bytes of the batch that has begun.
+func (v *Verifier) SamePending(other *Verifier) bool {
+	sameHeader := bytes.Equal(v.header[:v.filled], other.header[:other.filled])
+	return sameHeader && v.left == other.left && (v.left == 0 || v.crc == other.crc)
 }
 
 // Confirmed returns the end of the batches that have passed every check.

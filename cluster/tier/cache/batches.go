@@ -30,17 +30,20 @@ type run struct {
 func withoutRecords(h recordbatch.Batch) bool { return h.IsControl() || h.Count() == 0 }
 
 // newFile is a file that is being downloaded, as an engine.OutsideFile.
-type newFile struct{ f vfs.File }
+type newFile struct {
+	f        vfs.File
+	verified *pagecache.Marks
+}
 
 func (n newFile) File() vfs.File              { return n.f }
-func (newFile) Marks() *pagecache.Marks       { return nil }
+func (n newFile) Marks() *pagecache.Marks     { return n.verified }
 func (newFile) Ready(int64, int, func()) bool { return true }
 func (newFile) Damaged(error)                 {}
 func (newFile) Unpin()                        {}
 
 // mark indexes the batches in f, the chunk's new file.
 func (k *Chunk) mark(f vfs.File) error {
-	r := engine.NewRange(newFile{f}, int(k.Size))
+	r := engine.NewRange(newFile{f, k.verified}, int(k.Size))
 	defer r.Release()
 	k.marks, k.runs = nil, nil
 	var last, next mark

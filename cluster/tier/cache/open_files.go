@@ -40,6 +40,7 @@ func (k *Chunk) pin(noWait bool) (vfs.File, error) {
 		k.Release()
 		return nil, err
 	}
+	k.verified.AskForOthers(f.Fd())
 	return k.keepOpen(f), nil
 }
 

@@ -10,7 +10,8 @@ import (
 type MarkedFile struct {
 	vfs.File
 	Marks *pagecache.Marks
-	// Fresh, if not nil, reports whether the bytes from a position on were written a moment ago. Those need no probe.
+	// Fresh, if not nil, reports whether the bytes from a position on were written a moment ago. Without cachestat(2), those
+	// are not worth a probe.
 	Fresh func(off int64) bool
 }
 
@@ -24,7 +25,11 @@ func MarksOf(f vfs.File) *pagecache.Marks {
 
 // BeforeRead is pagecache.Marks.BeforeRead, if f has marks.
 func BeforeRead(f vfs.File, off int64, n int) {
-	if marked, ok := f.(*MarkedFile); ok && (marked.Fresh == nil || !marked.Fresh(off)) {
+	marked, ok := f.(*MarkedFile)
+	if !ok {
+		return
+	}
+	if pagecache.HasCachestat() || marked.Fresh == nil || !marked.Fresh(off) {
 		marked.Marks.BeforeRead(f.Fd(), off, int64(n))
 	}
 }

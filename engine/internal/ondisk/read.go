@@ -42,8 +42,8 @@ func AppendsAtOnce(f vfs.File, size int64) bool {
 	if size == 0 || f.Fd() < 0 {
 		return true
 	}
-	cached, _ := pagecache.Resident(f.Fd(), size-1, 1) // false after an error
-	if !cached {                                       // the probe may have begun to load the page
+	cached, err := pagecache.Resident(f.Fd(), size-1, 1) // false after an error
+	if !cached && err == nil {                           // the probe may have begun to load the page
 		MarksOf(f).Clear()
 	}
 	return cached

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/invariants"
@@ -81,9 +80,6 @@ func (r *Range) SendTo(sockFd int, off int64, n int) (sent int, err error) {
 	}
 	if err := r.verifyToSend(off, off+int64(n)); err != nil {
 		return 0, err
-	}
-	if !r.verified.on { // otherwise the verification has done that
-		ondisk.BeforeRead(r.file, off, n)
 	}
 	if r.segment != nil {
 		return r.segment.SendTo(sockFd, fd, off, n)

@@ -251,3 +251,79 @@ func TestRecordsThatRotDuringAResponseAreNotServed(t *testing.T) {
 		s.r.Release()
 	}
 }
+
+// The bad read may have been the first one.
+func TestBatchThatChangesDuringAPauseIsNotServed(t *testing.T) {
+	l := newMarkedLogOf(t, 1, 3*sendBytes)
+	l.restart()
+	s := l.send(l.read(0, 1))
+	defer s.r.Release()
+	s.r.SetForConsumer()
+	l.rot(1000)
+	must(t, s.step())
+	s.sent -= 30_000 // the socket took no more
+	l.want[1000] ^= 0xff
+	l.rot(1000) // back
+	l.clock.Advance(time.Second)
+	if got, err := s.finish(); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("%d bytes, %v", len(got), err)
+	}
+}
+
+func TestPauseRepeatsLittleVerification(t *testing.T) {
+	l := newMarkedLog(t)
+	l.restart()
+	defer l.keepCached()()
+	s := l.send(l.read(0, 1<<30))
+	defer s.r.Release()
+	s.r.SetForConsumer()
+	for s.sent < len(l.want)*3/4 {
+		must(t, s.step())
+		s.sent -= 60_000 // the socket took no more
+	}
+	ondisk.MarksOf(partlog.SegmentOf(s.r).File()).Clear()
+	l.clock.Advance(time.Second)
+	before := l.warm.Stats().VerifiedBytes
+	must(t, s.step())
+	if n := l.warm.Stats().VerifiedBytes - before; n < 60_000 || n > 4*sendBytes {
+		t.Errorf("%d bytes were verified", n)
+	}
+}
+
+func TestFreshRecordsThatRotKeepNoMark(t *testing.T) {
+	if !pagecache.HasCachestat() {
+		t.Skip("fresh records get no probe here")
+	}
+	l := newMarkedLogOf(t, 1, sendBytes)
+	l.clock.Advance(-time.Second)
+	first, second := l.read(0, 1), l.read(0, 1)
+	defer first.Release()
+	defer second.Release()
+	first.SetForConsumer()
+	second.SetForConsumer()
+	l.rot(1000)
+	_, _ = l.send(first).finish()
+	l.clock.Advance(time.Second)
+	if got, err := l.send(second).finish(); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("%d bytes, %v", len(got), err)
+	}
+}
+
+func TestEndOfAMarkRepeatsLittleOfAResponse(t *testing.T) {
+	l := newMarkedLog(t)
+	defer l.keepCached()()
+	s := l.send(l.read(0, 1<<30))
+	defer s.r.Release()
+	s.r.SetForConsumer()
+	for s.sent < len(l.want)*3/4 {
+		must(t, s.step())
+	}
+	ondisk.MarksOf(partlog.SegmentOf(s.r).File()).Clear()
+	must(t, s.step())
+	if n := l.warm.Stats().VerifiedBytes; n < sendBytes || n > 2*sendBytes {
+		t.Errorf("%d bytes were verified", n)
+	}
+	if got, err := s.finish(); err != nil || len(got) != len(l.want) {
+		t.Errorf("%d of %d bytes, %v", len(got), len(l.want), err)
+	}
+}

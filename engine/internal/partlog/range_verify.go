@@ -3,6 +3,7 @@ package partlog
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 
@@ -20,8 +21,9 @@ type verification struct {
 	on      bool
 	done    int // bytes from the start of the range
 	batches recordbatch.Verifier
-	began   int                  // where batches began
-	restart recordbatch.Boundary // the last one that is known before the bytes that are still to be sent
+	began   int // where batches began
+	// restart is a boundary shortly before the bytes that are still to be sent. nextRestart replaces it when they have passed that.
+	restart, nextRestart recordbatch.Boundary
 
 	verifiedAt time.Time // when done last grew
 	marked     int       // the bytes before it need no mark from this range
@@ -34,6 +36,13 @@ func (v *verification) beginAt(b recordbatch.Boundary) {
 	v.batches.Expect(b.Next)
 }
 
+// noteSent lets restart follow the bytes that are sent.
+func (v *verification) noteSent(bytes int) {
+	if v.nextRestart.Bytes <= bytes {
+		v.restart, v.nextRestart = v.nextRestart, v.confirmed()
+	}
+}
+
 // confirmed returns the end of the batches that have passed every check, from the start of the range.
 func (v *verification) confirmed() recordbatch.Boundary {
 	b := v.batches.Confirmed()
@@ -44,7 +53,7 @@ func (v *verification) confirmed() recordbatch.Boundary {
 // SetForConsumer makes ReadAt and SendTo fail with ErrCorrupt rather than complete a corrupt batch.
 func (r *Range) SetForConsumer() {
 	v := &r.verified
-	v.on, v.restart.Next = true, r.baseOffset
+	v.on, v.restart.Next, v.nextRestart.Next = true, r.baseOffset, r.baseOffset
 	v.beginAt(v.restart)
 }
 
@@ -53,13 +62,14 @@ func (r *Range) SetForConsumer() {
 func (r *Range) verifyToSend(off, end int64) error {
 	v, marks := &r.verified, ondisk.MarksOf(r.file)
 	if !v.on || (v.done == 0 && r.isFresh(off)) {
+		ondisk.BeforeRead(r.file, off, int(end-off))
 		return nil
 	}
-	if b := v.confirmed(); r.offset+int64(b.Bytes) <= off {
-		v.restart = b
-	}
-	if off < r.verifiedEnd() && !marks.Recent(v.verifiedAt) { // the consumer has paused, and those bytes may have been evicted
-		v.beginAt(v.restart)
+	v.noteSent(int(off - r.offset))
+	if off < r.verifiedEnd() && !marks.Recent(v.verifiedAt) {
+		if err := r.verifyAgain(marks, off); err != nil {
+			return err
+		}
 	}
 	// Only the checksum can clear the part of a batch that was sent without a mark.
 	if err := r.verifyAndMark(marks, min(end, r.verifiedEnd()+int64(v.batches.Left()))); err != nil {
@@ -71,10 +81,46 @@ func (r *Range) verifyToSend(off, end int64) error {
 			return nil
 		case ok && next != pagecache.NoNote:
 			v.beginAt(recordbatch.Boundary{Bytes: int(to - r.offset), Next: next})
+		default:
+			r.skipSent(off)
 		}
 	}
 	return r.verifyAndMark(marks, end)
 }
+
+// skipSent moves the verification to a batch shortly before off, if it is further behind. A mark has covered the bytes between.
+func (r *Range) skipSent(off int64) {
+	if r.segment == nil || off <= r.verifiedEnd() {
+		return
+	}
+	if b, found := r.segment.IndexedBefore(r.file, off); found && b.Position > r.verifiedEnd() {
+		v := &r.verified
+		v.restart = recordbatch.Boundary{Bytes: int(b.Position - r.offset), Next: b.BaseOffset}
+		v.nextRestart = v.restart
+		v.beginAt(v.restart)
+	}
+}
+
+// verifyAgain repeats the verification of the bytes from off on. The consumer has paused, so they may have been evicted since.
+func (r *Range) verifyAgain(marks *pagecache.Marks, off int64) error {
+	v := &r.verified
+	from, before, end := v.confirmed(), v.batches, r.verifiedEnd()
+	if whole := r.offset + int64(from.Bytes); off < whole {
+		if to, _, ok := marks.Trusted(r.file.Fd(), off, whole-off); !ok || to < whole {
+			from = v.restart
+		}
+	}
+	v.beginAt(from)
+	if err := r.verifyAndMark(marks, end); err != nil {
+		return err
+	}
+	if !v.batches.SamePending(&before) { // a part of that batch may have been sent
+		return r.report(errChanged)
+	}
+	return nil
+}
+
+var errChanged = errors.New("two reads of a batch differ")
 
 // verifyAndMark is verifyUpTo, and marks the batches that have passed.
 func (r *Range) verifyAndMark(marks *pagecache.Marks, end int64) error {
@@ -107,6 +153,7 @@ func (r *Range) firstNeeded(off int64, n int) int64 {
 	if ok && (to >= off+int64(n) || next != pagecache.NoNote) {
 		return off
 	}
+	r.skipSent(off)
 	return r.verifiedEnd()
 }
 

@@ -39,7 +39,8 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		return l.appendFailed(err)
 	}
 	start, now := s.Size(), l.env.NowMs()
-	if !s.Fresh(start, now) { // to append to a page that is missing, the kernel reads it
+	// To append to a page that is missing, the kernel reads it. For a brief holder, writeAtOnce has found the page.
+	if !l.appendMu.brief() && !s.Fresh(start, now) {
 		ondisk.BeforeRead(f, start, 1)
 	}
 	if n, err := f.WriteAt(b, start); err != nil {

@@ -251,6 +251,18 @@ func (s *Segment) BoundaryHint(limit int64) int64 {
 	return int64(e.Position)
 }
 
+// IndexedBefore returns the last indexed batch that begins at or below a position. It finds none if that would wait for the disk.
+func (s *Segment) IndexedBefore(f vfs.File, position int64) (b ondisk.BatchInfo, found bool) {
+	if !s.indexLoaded.Load() {
+		return b, false
+	}
+	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) <= position }, true)
+	if err == nil && found {
+		b, found, err = s.Locate(f, s.Base+int64(e.RelOffset), s.Size(), true)
+	}
+	return b, err == nil && found && b.Position <= position
+}
+
 // Contiguous reads all batch headers. It returns the offset after the last batch, and whether no offset below it is missing.
 func (s *Segment) Contiguous() (end int64, whole bool, err error) {
 	f, err := s.Acquire()
