@@ -206,10 +206,10 @@ func largeCommitOf(offset int64) *kmsg.OffsetCommitRequest {
 	return req
 }
 
-// commitsUpTo returns the commits of the offsets 1 to n. Some are large.
+// commitsUpTo returns the commits of the offsets 1 to n. The ninth is large.
 func commitsUpTo(n int64) (requests []kmsg.Request) {
 	for offset := int64(1); offset <= n; offset++ {
-		if offset%10 == 9 {
+		if offset == 9 {
 			requests = append(requests, largeCommitOf(offset))
 		} else {
 			requests = append(requests, commitOf(offset))
@@ -382,6 +382,40 @@ func TestPipelinedCommitsAreThrottled(t *testing.T) {
 		t.Error("the commit has no throttle time")
 	}
 	waitFor(t, "a throttled request", func() bool { return r.b.front.Throttled() == 1 })
+}
+
+// Otherwise each end of a pause would admit a whole pipeline.
+func TestThrottledCommitsDoNotOverlap(t *testing.T) {
+	r := newPipelineRig(t)
+	setQuota(t, r.cl, "request_percentage", 1e-9)
+	r.send(commitOf(1))
+	r.receive()
+	release, end := r.holdSyncs(), r.logEnd(group.TopicName)
+	r.send(commitsUpTo(3)...)
+	r.awaitLogEnd(group.TopicName, end+1)
+	r.request(&kmsg.MetadataRequest{}) // the only loop has then had its turn for the other commits
+	if n := r.logEnd(group.TopicName) - end; n != 1 {
+		t.Errorf("%d commits have passed after one pause", n)
+	}
+	release()
+}
+
+func TestLargeCommitsOverlapLittle(t *testing.T) {
+	r := newPipelineRig(t)
+	release, end := r.holdSyncs(), r.logEnd(group.TopicName)
+	const n, fit = 20, 9 // eight are within 32 KiB, and the next one holds the connection
+	for i := range n {
+		commit := commitOf(int64(i))
+		commit.Topics[0].Partitions[0].Metadata = new(strings.Repeat("x", 4000))
+		r.send(commit)
+	}
+	r.awaitLogEnd(group.TopicName, end+fit)
+	r.request(&kmsg.MetadataRequest{}) // the only loop has then had its turn for the other commits
+	if got := r.logEnd(group.TopicName) - end; got != fit {
+		t.Errorf("%d commits wait", got)
+	}
+	release()
+	r.wantCommits(n, protocol.None)
 }
 
 // A shutdown closes the group coordinator first, which sends the clients of all waiting commits to its successor.

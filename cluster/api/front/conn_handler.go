@@ -281,6 +281,7 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 	if api.Pipeline != handlers.NoPipeline {
 		x.pipelined, k.order.pipeline = true, api.Pipeline
 		k.order.pending++
+		k.order.bytes += x.size
 	}
 	if isProduce {
 		k.shard.times.BeginProduce(x.req, x.began)

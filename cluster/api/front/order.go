@@ -17,6 +17,7 @@ import (
 // order is the request ordering state of a connection. It belongs to the connection's loop.
 type order struct {
 	pending  int               // pipelined requests in progress
+	bytes    int               // of their frames
 	pipeline handlers.Pipeline // of those requests
 	queued   *netio.Request
 }
@@ -34,6 +35,10 @@ func (o *order) wait(nr *netio.Request, p handlers.Pipeline, delayed bool) bool 
 	o.queued = nr
 	return true
 }
+
+// overlapBytes limits the frames of the overlapping requests of a connection, except for Produce. Their decoded copies wait with
+// them, and no budget covers those.
+const overlapBytes = 2 * loopFrameBytes
 
 // take removes and returns the queued request, or nil if there is none.
 func (o *order) take() *netio.Request {

@@ -71,7 +71,8 @@ func (s *shard) keep(x *requestContext) {
 // start runs the handler, here or on a worker. The connection's next request waits for the response,
 // or in a pipeline only for the handler.
 func (x *requestContext) start(api *handlers.API) {
-	if !x.pipelined {
+	overlaps := x.mayOverlap()
+	if !overlaps {
 		x.hold()
 		x.conn.waiting = x
 	}
@@ -80,17 +81,30 @@ func (x *requestContext) start(api *handlers.API) {
 		x.req.Async()
 		x.f.workers.Do(api.Estimate(x.size), func() {
 			x.run(api)
-			if api.Pipeline != handlers.NoPipeline {
+			if overlaps {
 				x.Post(x.handled)
 			}
 		})
 		return
 	}
 	x.run(api)
-	if x.pipelined {
+	if overlaps {
 		x.handled()
 	}
 	x.reuse()
+}
+
+// mayOverlap reports whether the connection's next request may start before this one has ended. Produce is charged to its quota and
+// to the memory budget before that. Other requests are not, so only small ones overlap, and only within the quota.
+func (x *requestContext) mayOverlap() bool {
+	switch k := x.conn; {
+	case !x.pipelined:
+		return false
+	case x.req.Key == protocol.KeyProduce:
+		return true
+	default:
+		return k.order.bytes <= overlapBytes && !k.throttle.overQuota
+	}
 }
 
 // hold blocks the connection's next request.
@@ -267,6 +281,7 @@ func (x *requestContext) end(closed bool) bool {
 	}
 	if x.pipelined {
 		x.conn.order.pending--
+		x.conn.order.bytes -= x.size
 	}
 	return true
 }

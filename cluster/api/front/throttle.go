@@ -15,6 +15,8 @@ import (
 // throttle is the throttling state of a connection. It belongs to the connection's loop.
 type throttle struct {
 	until time.Time // zero if not throttled
+	// overQuota is set while the latest response had a throttle time.
+	overQuota bool
 	// next is the delayed request, or nil. timer resumes it.
 	next  *netio.Request
 	timer *netio.Timer
@@ -25,7 +27,9 @@ func (x *requestContext) pause() {
 	if x.req == nil {
 		return
 	}
-	if d := x.req.Pause(); d > 0 {
+	d := x.req.Pause()
+	x.conn.throttle.overQuota = d > 0
+	if d > 0 {
 		if until := time.Now().Add(d); until.After(x.conn.throttle.until) {
 			x.conn.throttle.until = until
 		}
