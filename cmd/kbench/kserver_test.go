@@ -184,6 +184,15 @@ func TestShareGroup(t *testing.T) {
 	}
 }
 
+func TestShareGroupFindsTheEndAfterMarkers(t *testing.T) {
+	common := []string{"-t", "t", "-p", "2", "--warm-up", "0s", "-b", startKserver(t, "offsets.topic.num.partitions", "1",
+		"transaction.state.log.num.partitions", "1", "group.share.min.heartbeat.interval.ms", "50", "group.share.heartbeat.interval.ms", "50")}
+	measured(t, append([]string{"produce", "--rate", "1000", "--transaction-records", "10", "-d", "300ms"}, common...)...)
+	if r := measured(t, append([]string{"consume", "--share", "-d", "1h"}, common...)...); r.Consume.Records == 0 {
+		t.Error("no records")
+	}
+}
+
 func TestCompact(t *testing.T) {
 	args := []string{"compact", "-b", startKserver(t, "log.cleaner.backoff.ms", "10"), "--records", "5000", "--keys", "100", "--warm-up", "0s"}
 	if got := measured(t, append(args, "-d", "1m")...).Compaction; got.Records != 5000 || got.Keys != 100 || got.BytesPerSecond <= 0 {

@@ -94,7 +94,7 @@ func (o *commonOptions) register(f *pflag.FlagSet) {
 // registerWithoutRecords is register for a command that neither produces nor consumes.
 func (o *commonOptions) registerWithoutRecords(f *pflag.FlagSet) {
 	o.register(f)
-	for _, name := range []string{"driver", "verify", "manifest", "start-at"} {
+	for _, name := range []string{"driver", "verify", "manifest", "start-at", "hosts"} {
 		f.Lookup(name).Hidden = true
 	}
 }

@@ -38,29 +38,45 @@ type Committer struct {
 
 // NewCommitter connects to the coordinator. The caller closes the result.
 func NewCommitter(ctx context.Context, o *CommitOptions) (*Committer, error) {
-	conn, err := o.Via.Dial(ctx, o.Coordinator, o.ClientID, o.Timeout)
+	c := &Committer{o: o}
+	return c, c.connect(ctx)
+}
+
+func (c *Committer) connect(ctx context.Context) error {
+	conn, err := c.o.Via.Dial(ctx, c.o.Coordinator, c.o.ClientID, c.o.Timeout)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	pipe, err := conn.Pipe(o.InFlight, kmsg.OffsetCommit, minCommitVersion, maxCommitVersion)
+	c.pipe, err = conn.Pipe(c.o.InFlight, kmsg.OffsetCommit, minCommitVersion, maxCommitVersion)
 	if err != nil {
-		pipe.Close()
-		return nil, err
+		c.Close()
 	}
-	return &Committer{o: o, pipe: pipe}, nil
+	return err
 }
 
 // Run commits until the meter's window ends, and waits for the responses. It stops at the first failure. The meter needs one worker.
 func (c *Committer) Run(ctx context.Context, m *Meter) error {
 	ctx, cancel := context.WithDeadlineCause(ctx, pace.Wall(m.Window.End).Add(c.o.Timeout), errors.New("a commit got no response"))
 	defer cancel()
-	defer context.AfterFunc(ctx, c.Close)() // which fails the outstanding commits
+	err := c.useConnection(ctx, m)
+	for err == nil && pace.Now() < m.Window.End { // the connection's SASL session is ending
+		c.Close()
+		if err = c.connect(ctx); err == nil {
+			err = c.useConnection(ctx, m)
+		}
+	}
+	return err
+}
+
+// useConnection is Run, but also returns when the connection takes no more requests.
+func (c *Committer) useConnection(ctx context.Context, m *Meter) error {
+	defer context.AfterFunc(ctx, c.pipe.Close)() // which fails the outstanding commits
 	results := make(chan error, c.o.InFlight)
 	var failed error
 	for inFlight := 0; ; {
 		now := pace.Now()
 		switch {
-		case failed == nil && now < m.Window.End && inFlight < c.o.InFlight:
+		case failed == nil && now < m.Window.End && inFlight < c.o.InFlight && c.pipe.Usable():
 			inFlight++
 			c.pipe.Send(c.next(), func(resp kmsg.Response, err error) {
 				if err = cmp.Or(err, commitError(resp)); err == nil {
