@@ -83,10 +83,12 @@ func (v *Verifier) Left() int {
 	return v.left
 }
 
-// SamePending reports whether both have got the same bytes of the batch that has begun.
+// SamePending reports whether v has got the same bytes as other, of the batches that other has not confirmed.
 func (v *Verifier) SamePending(other *Verifier) bool {
 	sameHeader := bytes.Equal(v.header[:v.filled], other.header[:other.filled])
-	return sameHeader && v.left == other.left && (v.left == 0 || v.crc == other.crc)
+	sameRecords := v.left == other.left && (v.left == 0 || v.crc == other.crc)
+	next, unconfirmed := other.Unconfirmed()
+	return sameHeader && sameRecords && (!unconfirmed || v.next == next)
 }
 
 // Confirmed returns the end of the batches that have passed every check.

@@ -254,19 +254,26 @@ func TestRecordsThatRotDuringAResponseAreNotServed(t *testing.T) {
 
 // The bad read may have been the first one.
 func TestBatchThatChangesDuringAPauseIsNotServed(t *testing.T) {
-	l := newMarkedLogOf(t, 1, 3*sendBytes)
-	l.restart()
-	s := l.send(l.read(0, 1))
-	defer s.r.Release()
-	s.r.SetForConsumer()
-	l.rot(1000)
-	must(t, s.step())
-	s.sent -= 30_000 // the socket took no more
-	l.want[1000] ^= 0xff
-	l.rot(1000) // back
-	l.clock.Advance(time.Second)
-	if got, err := s.finish(); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("%d bytes, %v", len(got), err)
+	for name, at := range map[string]func(batch int) (rot, end int){
+		"a record":      func(batch int) (int, int) { return batch + 1000, batch + 3000 },
+		"a base offset": func(batch int) (int, int) { return batch + 6, 2*batch + 10 },
+	} {
+		l := newMarkedLogOf(t, 3, 10_000)
+		l.restart()
+		s := l.send(l.read(0, 1<<30))
+		s.r.SetForConsumer()
+		rot, end := at(len(l.want) / 3)
+		l.rot(int64(rot))
+		sent, err := s.r.SendTo(int(s.to.Fd()), 0, end)
+		must(t, err)
+		s.sent = sent - 1000 // the socket took no more
+		l.want[rot] ^= 0xff
+		l.rot(int64(rot)) // back
+		l.clock.Advance(time.Second)
+		if got, err := s.finish(); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s: %d bytes, %v", name, len(got), err)
+		}
+		s.r.Release()
 	}
 }
 

@@ -90,15 +90,24 @@ func (r *Range) verifyToSend(off, end int64) error {
 
 // skipSent moves the verification to a batch shortly before off, if it is further behind. A mark has covered the bytes between.
 func (r *Range) skipSent(off int64) {
-	if r.segment == nil || off <= r.verifiedEnd() {
-		return
+	if v := &r.verified; off > r.verifiedEnd() {
+		if b := r.restartFor(off); b.Bytes > v.done {
+			v.beginAt(b)
+		}
 	}
-	if b, found := r.segment.IndexedBefore(r.file, off); found && b.Position > r.verifiedEnd() {
-		v := &r.verified
+}
+
+// restartFor returns the last boundary at or below off that the verification has seen, or the index has in memory.
+func (r *Range) restartFor(off int64) recordbatch.Boundary {
+	v := &r.verified
+	if r.segment == nil {
+		return v.restart
+	}
+	if b, found := r.segment.IndexedBefore(r.file, off); found && b.Position > r.offset+int64(v.restart.Bytes) {
 		v.restart = recordbatch.Boundary{Bytes: int(b.Position - r.offset), Next: b.BaseOffset}
 		v.nextRestart = v.restart
-		v.beginAt(v.restart)
 	}
+	return v.restart
 }
 
 // verifyAgain repeats the verification of the bytes from off on. The consumer has paused, so they may have been evicted since.
@@ -107,7 +116,7 @@ func (r *Range) verifyAgain(marks *pagecache.Marks, off int64) error {
 	from, before, end := v.confirmed(), v.batches, r.verifiedEnd()
 	if whole := r.offset + int64(from.Bytes); off < whole {
 		if to, _, ok := marks.Trusted(r.file.Fd(), off, whole-off); !ok || to < whole {
-			from = v.restart
+			from = r.restartFor(off)
 		}
 	}
 	v.beginAt(from)
