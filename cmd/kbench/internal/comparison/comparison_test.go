@@ -328,7 +328,8 @@ func TestFiguresOfAResult(t *testing.T) {
 		"transactions":  report.Transactions{PerSecond: 1, Latency: one, Commit: one},
 		"rebalances":    report.Rebalances{BrokerCPUSeconds: 1, Latency: one, Waits: one}, "compaction": report.Compaction{},
 		"offset_commits": report.OffsetCommits{Latency: one},
-		"first_ack":      map[string]int{"median_ms": 1}, "after_kill": map[string]int{"median_ms": 1}, "idle_rss": 1, "other_cores": 1, "stolen_percent": 1, "idle_cpu_percent": 1,
+		"first_ack":      map[string]int{"median_ms": 1}, "after_kill": map[string]int{"median_ms": 1},
+		"idle_rss": 1, "other_cores": 1, "stolen_percent": 1, "idle_cpu_percent": 1,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -73,10 +73,10 @@ func (c *Committer) useConnection(ctx context.Context, m *Meter) error {
 	defer context.AfterFunc(ctx, c.pipe.Close)() // which fails the outstanding commits
 	results := make(chan error, c.o.InFlight)
 	var failed error
-	for inFlight := 0; ; {
+	for inFlight, usable := 0, true; ; {
 		now := pace.Now()
 		switch {
-		case failed == nil && now < m.Window.End && inFlight < c.o.InFlight && c.pipe.Usable():
+		case usable && failed == nil && now < m.Window.End && inFlight < c.o.InFlight:
 			inFlight++
 			c.pipe.Send(c.next(), func(resp kmsg.Response, err error) {
 				if err = cmp.Or(err, commitError(resp)); err == nil {
@@ -86,7 +86,12 @@ func (c *Committer) useConnection(ctx context.Context, m *Meter) error {
 			})
 		case inFlight > 0:
 			inFlight--
-			failed = cmp.Or(failed, <-results)
+			if err := <-results; errors.Is(err, wire.ErrDisconnected) && ctx.Err() == nil { // it was not sent, nor any later one
+				usable = false
+				c.sent--
+			} else {
+				failed = cmp.Or(failed, err)
+			}
 		case failed != nil:
 			return fmt.Errorf("commit an offset of group %s: %w", c.o.Group, cmp.Or(context.Cause(ctx), failed))
 		default:
