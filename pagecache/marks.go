@@ -173,15 +173,18 @@ func (m *Marks) lifetimeLocked() time.Duration {
 	return watchedTime
 }
 
-// BeforeRead must precede each system call that may load some of the n bytes at off from the disk.
-func (m *Marks) BeforeRead(fd int, off, n int64) {
+// BeforeRead must precede each system call that may load some of the n bytes at off from the disk. It reports whether they are all
+// marked, and so cached.
+func (m *Marks) BeforeRead(fd int, off, n int64) (marked bool) {
 	if m == nil {
-		return
+		return false
 	}
 	// The kernel reads ahead only from a page that is missing, or that nobody has read since it was loaded. A marked page is neither.
-	if marked, lost := m.endMissing(fd, span{off - off%pageBytes, off + n}); !marked {
+	marked, lost := m.endMissing(fd, span{off - off%pageBytes, off + n})
+	if !marked {
 		m.lookAhead(fd, off+n, lost)
 	}
+	return marked
 }
 
 // lookAhead ends the marks after a position that have lost a page. It goes to the end of the file, because read_ahead_kb has no

@@ -212,7 +212,9 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 func (w *Warmer) probe(r *Range, first, last int64) (present bool, err error) {
 	from := first << pieceShift
 	to := min((last+1)<<pieceShift, max(r.Size, r.Off+int64(r.N)))
-	r.File.Marks().BeforeRead(r.FD, from, to-from)
+	if r.File.Marks().BeforeRead(r.FD, from, to-from) {
+		return true, nil
+	}
 	return w.cfg.disk.resident(r.FD, from, int(to-from))
 }
 
