@@ -2,7 +2,7 @@
 // of bench/scenarios names, and runs kbench compare on them. The results of all scenarios gather in one directory:
 // results.json, report.html, table.md, summary.md.
 //
-//	go run ./bench/suite                    everything, in under half an hour
+//	go run ./bench/suite                    everything, in about 35 minutes
 //	go run ./bench/suite --quick            everything, one short round each
 //	go run ./bench/suite commits start      these scenarios; results of others stay
 //	go run ./bench/suite --old ./kserver    also another build of kserver, to find regressions

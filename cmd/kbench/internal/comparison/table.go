@@ -249,7 +249,8 @@ func (all sections) summaryRows() [][]string {
 			verdicts := texts(l.Advantages)
 			for i := 0; len(verdicts) > 1 && i < len(verdicts); i++ {
 				a := l.Advantages[i]
-				if verdicts[i] = "against " + a.Over + ": " + verdicts[i]; a.Of != s.Systems[0].Name {
+				verdicts[i] = "against " + a.Over + ": " + verdicts[i]
+				if a.Of != s.Systems[0].Name {
 					verdicts[i] = a.Of + " " + verdicts[i]
 				}
 			}

@@ -98,7 +98,8 @@ func (c *comparison) warmUp(ctx context.Context, s *System) error {
 // warnProcess stores a warning for a system, and for those that rely on its warm-up because they share its process.
 func (c *comparison) warnProcess(s *System, run, text string) {
 	for _, other := range c.Systems {
-		if sharesProcess := s.PID > 0 && other.PID == s.PID; other.Name == s.Name || (sharesProcess && other.NoPasses) {
+		sharesProcess := s.PID > 0 && other.PID == s.PID
+		if other.Name == s.Name || (sharesProcess && other.NoPasses) {
 			c.warn(&other, run, text)
 		}
 	}
