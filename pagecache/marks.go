@@ -33,6 +33,9 @@ const (
 //     kernel's read-ahead after it, could load.
 //   - Another program must open the file to read or change it, which ends all its marks; see watcher.
 //
+// That misses a page that is evicted after its probe and before the read, or in the pause between two probes ahead of a reader. Its
+// mark then stays until it expires.
+//
 // A nil *Marks has no marks. No method waits for the disk.
 type Marks struct {
 	w  *watcher
