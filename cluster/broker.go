@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"log/slog"
 	"net"
@@ -20,9 +19,8 @@ import (
 	"kserver/cluster/transport"
 	"kserver/engine"
 	"kserver/engine/vfs"
-	"kserver/internal/clock"
+	"kserver/internal/lifetime"
 	"kserver/internal/machine"
-	"kserver/internal/serial"
 	"kserver/pagecache"
 	"kserver/protocol"
 )
@@ -31,6 +29,8 @@ import (
 // order, by one goroutine.
 type Broker struct {
 	*Node
+	scope     *lifetime.Scope
+	log       *slog.Logger // also before there is a Node
 	warm      *pagecache.Warmer
 	security  *transport.Security
 	front     *front.Front
@@ -57,20 +57,25 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	b := &Broker{scope: lifetime.New(), log: cfg.Logger}
+	b.scope.Run(func() { err = b.open(cfg) })
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// open creates the parts of the broker, and joins the cluster.
+func (b *Broker) open(cfg Config) (err error) {
 	watching, unwatch := context.WithCancel(context.Background())
-	b := &Broker{unwatch: unwatch}
-	go (&readinessLog{logger: cfg.Logger}).watch(watching, b.readiness.inSyncConditions)
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, b.Close())
-		}
-	}()
+	b.unwatch = unwatch
+	b.scope.Go(func() { (&readinessLog{logger: cfg.Logger}).watch(watching, b.readiness.inSyncConditions) })
 	if !cfg.DisableWarm {
 		b.warm = pagecache.NewWarmer(pagecache.Config{DisablePacing: !cfg.Broker.Storage.PaceColdReads})
 	}
 	n := &cfg.Broker.Network
-	if b.security, err = transport.OpenSecurity(cfg.Broker, cfg.Logger); err != nil {
-		return nil, err
+	if b.security, err = transport.OpenSecurity(cfg.Broker, b.scope, cfg.Logger); err != nil {
+		return err
 	}
 	descriptors := DivideDescriptors(cfg.Broker, cmp.Or(cfg.OpenFiles, machine.OpenFiles()))
 	if wanted := cmp.Or(cfg.Broker.Storage.MaxOpenFiles, baseSegments); descriptors.IdleSegments < wanted {
@@ -79,18 +84,18 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	b.front, err = front.New(front.Config{
 		Network: n, TLS: b.security.Server, CheckRevoked: b.security.CheckRevoked, KeepProcs: cfg.KeepProcs,
 		Descriptors: descriptors.Front, Disks: b.diskLoad, IsolatesDisks: cfg.Broker.Storage.IsolatesDirs(), Logger: cfg.Logger,
-		LoginTimeout: cfg.LoginTimeout,
+		LoginTimeout: cfg.LoginTimeout, Scope: b.scope,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	b.security.Start(b.front.CloseRevoked)
 	endpoints, controller, err := listen(b.front, n)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := b.openMetrics(&cfg); err != nil {
-		return nil, err
+		return err
 	}
 	var loops []fetcher.Loop
 	for _, loop := range b.front.Loops() {
@@ -104,10 +109,10 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		Warnings:     func() []string { return append(b.front.Unserved(), b.endpoint.Warnings()...) },
 		ShortOfCPU:   b.front.ShortOfCPU,
 		Peers:        func(hooks transport.Hooks) peer.Pool { return transport.NewPeers(cfg.Broker, b.security, hooks) },
-		Clock:        clock.System, Executor: serial.New, Random: rand.Reader, Descriptors: descriptors, Sources: link.Sockets(cfg.Broker),
-	})
+		Descriptors:  descriptors, Sources: link.Sockets(cfg.Broker, b.scope),
+	}.in(b.scope))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if log, ok := b.logs.Log(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic}); ok {
 		b.security.SaveRevocations(log.Dir(), func(dir, path string, data []byte) error {
@@ -117,7 +122,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	if cfg.Broker.Roles.Broker {
 		key, err := b.sealingKey()
 		if err != nil {
-			return nil, err
+			return err
 		}
 		b.live.UseKey(key)
 	}
@@ -129,13 +134,13 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	}
 	b.logins.AwaitKeys(until)
 	if err := b.front.Serve(b.requests); err != nil {
-		return nil, err
+		return err
 	}
 	if err := b.Join(until); err != nil {
-		return nil, err
+		return err
 	}
 	b.composeMetrics()
-	return b, nil
+	return nil
 }
 
 // listen binds the listeners. It returns the addresses advertised to clients, by listener name, and
@@ -159,7 +164,12 @@ func listen(f *front.Front, n *configs.Network) (clients map[string]handlers.End
 }
 
 // Start begins to accept connections.
-func (b *Broker) Start() error {
+func (b *Broker) Start() (err error) {
+	b.scope.Run(func() { err = b.start() })
+	return err
+}
+
+func (b *Broker) start() error {
 	b.endpoint.Serve(b.sources)
 	if b.cfg.Broker.Roles.Broker {
 		b.history.Start(b.sources.NodeID, b.sources.Counters)
@@ -258,7 +268,7 @@ func (b *Broker) leave(ctx context.Context) {
 }
 
 // Close stops everything at once, from the listeners down to the logs, which
-// are closed cleanly.
+// are closed cleanly. When it returns, no goroutine of the node runs, unless one hangs in a system call.
 func (b *Broker) Close() error {
 	var errs []error
 	b.unwatch()
@@ -271,7 +281,7 @@ func (b *Broker) Close() error {
 		errs = append(errs, b.awaitStop(b.front.Close))
 	}
 	if b.Node != nil {
-		errs = append(errs, b.Node.Close())
+		errs = append(errs, b.closeComponents())
 	}
 	if b.warm != nil {
 		_ = b.awaitStop(func() error { b.warm.Close(); return nil })
@@ -279,5 +289,5 @@ func (b *Broker) Close() error {
 	if b.security != nil {
 		b.security.Close()
 	}
-	return errors.Join(errs...)
+	return b.closeScope(b.scope, b.log, errors.Join(errs...))
 }

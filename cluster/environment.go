@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"crypto/rand"
 	"io"
 
 	"kserver/cluster/api/handlers"
@@ -14,6 +15,7 @@ import (
 	"kserver/cluster/transport"
 	"kserver/engine/objstore"
 	"kserver/internal/clock"
+	"kserver/internal/lifetime"
 	"kserver/internal/serial"
 	"kserver/pagecache"
 	"kserver/protocol/operations"
@@ -67,6 +69,8 @@ type Environment struct {
 	// Offline means that the node will not be started, so it cannot fetch a corrupt metadata log again.
 	Offline bool
 
+	// Scope is closed last when the node closes. It is nil in a simulation, which has no goroutines.
+	Scope    *lifetime.Scope
 	Clock    clock.Clock
 	Executor func() serial.Executor
 	Random   io.Reader
@@ -84,6 +88,13 @@ type Environment struct {
 	NoTail bool
 	// Limits is zero outside of simulations.
 	Limits Limits
+}
+
+// in returns the environment with the machine's clock and random numbers, and with timers and executors that belong to scope.
+func (e Environment) in(scope *lifetime.Scope) Environment {
+	e.Scope, e.Clock, e.Random = scope, scope, rand.Reader
+	e.Executor = func() serial.Executor { return serial.NewWith(scope.Go) }
+	return e
 }
 
 // Limits lets a simulation reach limits that are not configurable. A zero field keeps the default.

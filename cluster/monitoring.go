@@ -26,7 +26,7 @@ func (b *Broker) openMetrics(cfg *Config) (err error) {
 	r := &b.readiness
 	checks := &metrics.Checks{NodeID: cfg.Broker.NodeID, Ready: r.conditions, InSync: r.inSyncConditions, Status: r.status}
 	checks.Revoked = b.security.Certificates(configs.MetricsListener).CheckRevoked
-	b.endpoint, err = metrics.Open(addresses, cfg.Broker.Metrics.Open, checks, cfg.Logger)
+	b.endpoint, err = metrics.Open(addresses, cfg.Broker.Metrics.Open, checks, b.scope, cfg.Logger)
 	return err
 }
 
@@ -41,7 +41,7 @@ func (b *Broker) composeMetrics() {
 		NodeID: h.Configs.NodeID, ClusterID: h.ClusterID(), Version: version.Number, Backend: b.Backend,
 		InputBudget: b.cfg.Broker.Network.RequestMemoryBytes,
 		Saturated:   b.front.Saturated, CPUShortage: b.front.CPUShortage, Limits: b.limitsUsed, Image: b.control.Image,
-		Partitions: b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Space: b.cfg.space,
+		Partitions: b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Scope: b.scope, Space: b.cfg.space,
 		MinISR: b.control.MinISR, ActiveController: b.control.Leads, Status: b.readiness.status, Expiries: b.security.Expiries,
 		Network: b.front.Stats, Busy: b.front.Busy, LongestTurns: b.front.LongestTurns,
 		HandshakeFailures: b.front.HandshakeFailures, Closed: b.front.Closed, Logins: b.logins.Counts,

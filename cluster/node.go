@@ -26,6 +26,7 @@ import (
 	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/internal/clock"
+	"kserver/internal/lifetime"
 	"kserver/security/audit"
 )
 
@@ -69,7 +70,7 @@ type Node struct {
 }
 
 // NewNode opens the log directories. The node is idle until Join. On error, NewNode closes
-// everything that it opened.
+// everything that it opened, but not env.Scope.
 func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -81,7 +82,7 @@ func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 	n.telemetry = telemetry.NewManager(cfg.Broker.Metrics.TelemetryMaxBytes, env.Clock.Now)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, n.Close())
+			err = errors.Join(err, n.closeComponents())
 		}
 	}()
 	if err := n.openAudit(); err != nil {
@@ -135,7 +136,21 @@ func (n *Node) Join(ctx context.Context) error {
 func (n *Node) Leave(done func()) { n.control.Leave(done) }
 
 // Close stops the node and closes the logs cleanly. No request may be passed to the node afterwards.
-func (n *Node) Close() error {
+func (n *Node) Close() error { return n.closeScope(n.env.Scope, n.logger, n.closeComponents()) }
+
+// closeScope waits for the work that the components have canceled, and returns err, the result of closing them. It is the last step,
+// so that a store or provider that hangs cannot keep the logs from closing cleanly. n may be nil.
+func (n *Node) closeScope(scope *lifetime.Scope, logger *slog.Logger, err error) error {
+	if hung := n.awaitStop(scope.Close); hung != nil {
+		logger.Warn("stopping without waiting for background work that hangs", "err", hung)
+	} else if err == nil { // otherwise a thread may be left behind with a hung disk
+		scope.Check()
+	}
+	return err
+}
+
+// closeComponents is Close without closeScope.
+func (n *Node) closeComponents() error {
 	_ = n.awaitStop(func() error {
 		stopped := make(chan struct{})
 		n.stopThen(func() { close(stopped) })

@@ -2,39 +2,44 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
+	"io"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/handlers"
-	"kserver/cluster/api/quota"
-	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
-	"kserver/cluster/transport"
+	"kserver/engine/objstore"
+	"kserver/engine/objstore/objstoretest"
+	"kserver/engine/vfs"
 	"kserver/internal/clock"
-	"kserver/internal/serial"
+	"kserver/internal/testkit"
 )
+
+// openAlone opens a single node without sockets. store may be nil.
+func openAlone(t *testing.T, cfg Config, store objstore.Store) *Node {
+	t.Helper()
+	connect := func() peer.Pool {
+		return peertest.NewNetwork(clock.System, 1).Join(1, func(kmsg.Request, func(kmsg.Response)) {})
+	}
+	n, err := newNode(cfg, connect, Environment{
+		Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node", Port: 9092}}, Store: store,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
 
 // TestCloseIsLast: when Close returns, no goroutine of the node can still write to the log.
 func TestCloseIsLast(t *testing.T) {
 	cfg := parseSettings(t, "log.dirs", t.TempDir())
 	log := &slowLog{Handler: slog.NewTextHandler(t.Output(), nil), closed: make(chan struct{}), late: make(chan string, 10)}
-	n, err := NewNode(Config{Broker: cfg, Logger: slog.New(log)}, Environment{
-		Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node", Port: 9092}},
-		Do:        func(_ int64, f func()) { go f() },
-		Peers: func(transport.Hooks) peer.Pool {
-			return peertest.NewNetwork(clock.System, 1).Join(1, func(kmsg.Request, func(kmsg.Response)) {})
-		},
-		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
-		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := openAlone(t, Config{Broker: cfg, Logger: slog.New(log)}, nil)
 	if err := n.Join(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -67,4 +72,67 @@ func (h *slowLog) Handle(ctx context.Context, r slog.Record) error {
 	case <-time.After(slowLogDelay):
 		return h.Handler.Handle(ctx, r)
 	}
+}
+
+// TestCloseAndTheStore closes a node while it renews its claim on the bucket. A store in a directory cannot cancel a system call.
+func TestCloseAndTheStore(t *testing.T) {
+	for name, c := range map[string]struct {
+		writeTakes, closeTakes time.Duration
+		warns                  bool
+	}{
+		"a sound store costs nothing": {0, 0, false},
+		"a slow write is awaited":     {time.Second, time.Second, false},
+		"a hung write is reported":    {time.Hour, 5 * time.Second, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var log testkit.Log
+				disk := vfs.NewMem()
+				store := &slowOwner{Store: objstoretest.New(time.Now), takes: c.writeTakes, began: make(chan struct{}, 1)}
+				cfg := parseSettings(t, "log.dirs", "/data", "remote.log.storage.url", "file:///bucket")
+				n := openAlone(t, Config{Broker: cfg, FS: disk, DisableWarm: true, Logger: logger(t, 1, &log)}, store)
+				if err := n.Join(t.Context()); err != nil {
+					t.Error(err)
+				}
+				<-store.began
+				began := time.Now()
+				if err := n.Close(); err != nil {
+					t.Error(err)
+				}
+				if took := time.Since(began); took != c.closeTakes {
+					t.Errorf("Close took %v, want %v", took, c.closeTakes)
+				}
+				if warned := log.Line("work that hangs", "bucket.WriteOwner") != ""; warned != c.warns {
+					t.Errorf("the log names the write: %v", warned)
+				}
+				if _, err := disk.Stat("/data/.kafka_cleanshutdown"); err != nil {
+					t.Errorf("the logs are not closed cleanly: %v", err)
+				}
+				writes := store.Calls(objstoretest.Put)
+				time.Sleep(2 * time.Hour)
+				if late := store.Calls(objstoretest.Put) - writes; late > 0 && !c.warns {
+					t.Errorf("%d writes after Close", late)
+				}
+			})
+		})
+	}
+}
+
+// slowOwner is a store in which a write of the owner takes its time, even if it is canceled.
+type slowOwner struct {
+	*objstoretest.Store
+	takes time.Duration
+	began chan struct{}
+}
+
+func (s *slowOwner) Put(ctx context.Context, key string, body io.ReaderAt, size int64, only objstore.Condition) (string, error) {
+	if key == "owner" {
+		select {
+		case s.began <- struct{}{}:
+		default: // an earlier write has not been noticed yet
+		}
+		time.Sleep(s.takes)
+		ctx = context.WithoutCancel(ctx)
+	}
+	return s.Store.Put(ctx, key, body, size, only)
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"net/netip"
 	"sync"
@@ -11,15 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/handlers"
-	"kserver/cluster/api/quota"
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
-	"kserver/cluster/transport"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
-	"kserver/internal/serial"
 	"kserver/internal/testkit/slowtest"
 	"kserver/protocol"
 )
@@ -40,16 +35,13 @@ func startWithoutSockets(t *testing.T) ([]*Node, *peertest.Network) {
 		id := int32(i + 1)
 		cfg := parseSettings(t, "node.id", fmt.Sprint(id), "log.dirs", "/data", "controller.quorum.voters", "1@one:1,2@two:1,3@three:1")
 		var err error
-		nodes[i], err = NewNode(Config{Broker: cfg, FS: vfs.NewMem(), DisableWarm: true, Logger: logger(t, id)}, Environment{
+		connect := func() peer.Pool {
+			return network.Join(id, func(req kmsg.Request, answer func(kmsg.Response)) {
+				nodes[i].Requests().Serve(req, anonymous(handlers.Controllers), answer)
+			})
+		}
+		nodes[i], err = newNode(Config{Broker: cfg, FS: vfs.NewMem(), DisableWarm: true, Logger: logger(t, id)}, connect, Environment{
 			Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: fmt.Sprint("node-", id), Port: 9092}},
-			Do:        func(_ int64, f func()) { go f() },
-			Peers: func(transport.Hooks) peer.Pool {
-				return network.Join(id, func(req kmsg.Request, answer func(kmsg.Response)) {
-					nodes[i].Requests().Serve(req, anonymous(handlers.Controllers), answer)
-				})
-			},
-			Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
-			Clock: clock.System, Executor: serial.New, Random: rand.Reader,
 		})
 		if err != nil {
 			t.Fatal(err)

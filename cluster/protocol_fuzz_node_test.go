@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"crypto/rand"
 	"log/slog"
 	"net/netip"
 	"runtime/debug"
@@ -14,13 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/handlers"
-	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
-	"kserver/cluster/transport"
 	"kserver/engine"
 	"kserver/engine/vfs"
-	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol"
 )
@@ -42,12 +38,9 @@ func startBubbleNode(t *testing.T, disk *vfs.Mem, logger *slog.Logger, settings 
 		return nil, err
 	}
 	n := &bubbleNode{disk: disk}
-	n.Node, err = NewNode(Config{Broker: cfg, FS: disk, Logger: logger, DisableWarm: true}, Environment{
-		Endpoints:   map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node.invalid", Port: 9}},
-		Do:          func(_ int64, f func()) { go f() },
-		Peers:       func(transport.Hooks) peer.Pool { return &noPeers{} },
-		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
-		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
+	connect := func() peer.Pool { return &noPeers{} }
+	n.Node, err = newNode(Config{Broker: cfg, FS: disk, Logger: logger, DisableWarm: true}, connect, Environment{
+		Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node.invalid", Port: 9}},
 	})
 	if err != nil {
 		return nil, err

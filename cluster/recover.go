@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,8 +17,7 @@ import (
 	"kserver/cluster/control/recovery"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
-	"kserver/internal/clock"
-	"kserver/internal/serial"
+	"kserver/internal/lifetime"
 	"kserver/protocol"
 )
 
@@ -64,24 +62,23 @@ func OpenSurvivor(cfg Config, beforeDisks func() error) (_ *Survivor, err error)
 	network.Security = maps.Clone(network.Security)
 	network.Security[control.PlaintextListener] = configs.Security{Protocol: configs.Plaintext}
 	cfg.Broker = &b
-	s := &Survivor{}
-	if s.security, err = transport.OpenSecurity(&b, slog.New(slog.DiscardHandler)); err != nil {
+	s, scope := &Survivor{}, lifetime.New()
+	if s.security, err = transport.OpenSecurity(&b, scope, slog.New(slog.DiscardHandler)); err != nil {
 		return nil, err
 	}
 	if err = beforeDisks(); err == nil {
 		s.Node, err = NewNode(cfg, Environment{
 			Controller: handlers.Endpoint{Host: network.ControllerAddress.Host, Port: int32(network.ControllerAddress.Port)},
-			Do:         func(_ int64, run func()) { go run() },
+			Do:         func(_ int64, run func()) { scope.Go(run) },
 			Peers: func(hooks transport.Hooks) peer.Pool {
 				return transport.NewPeers(&b, s.security, transport.Hooks{ClusterID: hooks.ClusterID})
 			},
-			Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
-			Clock: clock.System, Executor: serial.New, Random: rand.Reader, Offline: true,
-		})
+			Connections: quota.NewConnections(), Configure: func(*configs.Network) {}, Offline: true,
+		}.in(scope))
 	}
 	if err != nil {
 		s.security.Close()
-		return nil, err
+		return nil, errors.Join(err, scope.Close())
 	}
 	return s, nil
 }

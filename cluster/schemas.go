@@ -25,7 +25,7 @@ func (n *Node) composeSchemas() {
 		Constraints: n.schemaConstraints,
 	})
 	n.schemaLog.MaxIDs = n.schemaStore.MaxIDs
-	n.validator = &schemacheck.Validator{Schemas: n.schemaStore}
+	n.validator = &schemacheck.Validator{Schemas: n.schemaStore, Scope: n.env.Scope}
 }
 
 func (n *Node) schemaConstraints() store.Constraints {

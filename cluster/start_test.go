@@ -11,8 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
+	"kserver/cluster/peer"
+	"kserver/cluster/transport"
 	"kserver/engine/vfs"
+	"kserver/internal/lifetime"
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/slowtest"
 )
@@ -61,6 +65,16 @@ func newBroker(cfg Config) (*Broker, error) {
 	defer cancel()
 	cfg.Until = until
 	return New(cfg)
+}
+
+// newNode is NewNode in a scope of its own. It completes env for a node without sockets, whose peers come from connect.
+func newNode(cfg Config, connect func() peer.Pool, env Environment) (n *Node, err error) {
+	scope := lifetime.New()
+	env.Do = func(_ int64, f func()) { scope.Go(f) }
+	env.Peers = func(transport.Hooks) peer.Pool { return connect() }
+	env.Connections, env.Configure = quota.NewConnections(), func(*configs.Network) {}
+	scope.Run(func() { n, err = NewNode(cfg, env.in(scope)) })
+	return n, err
 }
 
 // serve creates a node and starts it. Any goroutine may call it.

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"crypto/rand"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,13 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kserver/cluster/api/handlers"
-	"kserver/cluster/api/quota"
-	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
-	"kserver/cluster/transport"
 	"kserver/internal/clock"
-	"kserver/internal/serial"
 	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/security/certificates/certificatestest"
@@ -106,11 +101,7 @@ func allowOnCluster(t *testing.T, admin *kadm.Client, operations []kadm.ACLOpera
 
 // withoutSockets opens a node on a simulated network. ask sends the node a request as a given user.
 func (c *restartable) withoutSockets(id int, net *peertest.Network) (node *Node, ask func(string, handlers.Audience, kmsg.Request) kmsg.Response) {
-	node, err := NewNode(c.config(id), Environment{
-		Do:          func(_ int64, f func()) { go f() },
-		Peers:       func(transport.Hooks) peer.Pool { return net.Join(int32(id), nil) },
-		Connections: quota.NewConnections(), Configure: func(*configs.Network) {}, Clock: clock.System, Executor: serial.New, Random: rand.Reader,
-	})
+	node, err := newNode(c.config(id), func() peer.Pool { return net.Join(int32(id), nil) }, Environment{})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"time"
 
+	"kserver/internal/lifetime"
 	"kserver/sendfile"
 )
 
@@ -51,6 +52,8 @@ type Config struct {
 	AttemptsFor string
 	// KeepProcs lets a loop keep its P while it waits. Set it only if GOMAXPROCS has a spare one for each loop, and preemption is on.
 	KeepProcs bool
+	// Scope, if not nil, waits for the goroutines that Close leaves behind, because their disk may hang.
+	Scope *lifetime.Scope
 
 	// Loops is the number of event loops, each on its own thread. Default: one per usable CPU; at
 	// most 256. The caller must ensure GOMAXPROCS >= 2: a loop that sleeps in the kernel holds its

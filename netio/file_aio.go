@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kserver/internal/lifetime"
 	"kserver/netio/uring"
 )
 
@@ -77,17 +78,17 @@ func (a *fileAIO) reap() {
 }
 
 // close leaves the operations in flight to a goroutine, because their disk may hang.
-func (a *fileAIO) close() {
+func (a *fileAIO) close(scope *lifetime.Scope) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.closed = true
 	if a.context == nil {
 		return
 	}
-	go func() {
+	scope.Go(func() {
 		for a.reap(); a.ops.inFlight(); a.reap() {
 			time.Sleep(time.Millisecond)
 		}
 		a.context.Close()
-	}()
+	})
 }

@@ -264,7 +264,7 @@ func (d *epollDriver) submit(op fileOp) { d.files.submit(op) }
 func (d *epollDriver) idle() bool { return true }
 
 func (d *epollDriver) close() error {
-	d.files.close()
+	d.files.close(d.loop.srv.cfg.Scope)
 	unmapMemory(d.scratch)
 	if err := unix.Close(d.fd); err != nil {
 		return fmt.Errorf("netio: closing epoll: %w", err)

@@ -179,7 +179,7 @@ func (s *Server) startLoops() error {
 	opened, proceed := make(chan error, len(s.loops)), make(chan bool, len(s.loops))
 	for _, l := range s.loops {
 		l.done = make(chan struct{})
-		go l.run(s.backend, opened, proceed)
+		s.cfg.Scope.Go(func() { l.run(s.backend, opened, proceed) })
 	}
 	var errs []error
 	for range s.loops {

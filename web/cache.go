@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"kserver/internal/lifetime"
 )
 
 const (
@@ -44,8 +46,10 @@ func (c *Cache[T]) Get(ctx context.Context, maxAge, maxWait time.Duration, load 
 	c.mu.Lock()
 	last, age := c.value, time.Since(c.loadedAt)
 	if age >= maxAge && c.running == nil {
-		c.running = &call[T]{done: make(chan struct{})}
-		go c.run(c.running, load)
+		started := &call[T]{done: make(chan struct{})}
+		c.running = started
+		scope, _ := ctx.Value(scopeKey{}).(*lifetime.Scope) // the load may outlast the request, but not the Server
+		scope.Go(func() { c.run(scope.Context(), started, load) })
 		if !c.dueAt.After(c.loadedAt) {
 			c.dueAt = time.Now()
 		}
@@ -68,9 +72,9 @@ func (c *Cache[T]) Get(ctx context.Context, maxAge, maxWait time.Duration, load 
 	return last, nil
 }
 
-func (c *Cache[T]) run(r *call[T], load func(context.Context) (T, error)) {
+func (c *Cache[T]) run(ctx context.Context, r *call[T], load func(context.Context) (T, error)) {
 	defer close(r.done)
-	ctx, cancel := context.WithTimeout(context.Background(), LoadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, LoadTimeout)
 	defer cancel()
 	r.value, r.err = load(ctx)
 	c.mu.Lock()

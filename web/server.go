@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"kserver/internal/lifetime"
 )
 
 const (
@@ -49,9 +51,16 @@ type Server struct {
 	maxConnections int
 	connections    atomic.Int64 // open connections of all listeners
 	headers        headerBudget
-	http           *http.Server // nil until Serve
-	serving        sync.WaitGroup
+
+	// Serve sets these fields.
+	http    *http.Server
+	logger  *slog.Logger
+	serving sync.WaitGroup
+	scope   *lifetime.Scope // of the connections, and the work that their requests leave in the background
 }
+
+// scopeKey is the key of Server.scope in the context of a request.
+type scopeKey struct{}
 
 type listener struct {
 	net.Listener
@@ -76,10 +85,12 @@ func Listen(addresses []string, maxConnections int) (*Server, error) {
 // Serve starts passing requests to handler in the background. Cross-site writes and requests for
 // unknown hosts never reach the handler. Serve must be called at most once.
 func (s *Server) Serve(cfg Config, handler http.Handler) {
+	s.scope, s.logger = lifetime.New(), cfg.Logger
 	s.http = &http.Server{
 		Handler: s.shed(guard(cfg, handler)), ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, ConnState: s.count, ConnContext: withMeter,
-		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		ErrorLog:    slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		BaseContext: func(net.Listener) context.Context { return context.WithValue(s.scope.Context(), scopeKey{}, s.scope) },
 	}
 	for _, l := range s.listeners {
 		accept := meteredListener{Listener: l.Listener, budget: &s.headers, logger: cfg.Logger}
@@ -97,6 +108,7 @@ func (s *Server) Serve(cfg Config, handler http.Handler) {
 func (s *Server) count(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
+		s.scope.Enter()
 		s.headers.add(meterOf(c))
 		s.connections.Add(1)
 	case http.StateIdle:
@@ -104,6 +116,7 @@ func (s *Server) count(c net.Conn, state http.ConnState) {
 	case http.StateClosed, http.StateHijacked:
 		s.headers.remove(meterOf(c))
 		s.connections.Add(-1)
+		s.scope.Leave()
 	}
 }
 
@@ -128,7 +141,7 @@ func (s *Server) URLs() (urls []string) {
 }
 
 // Close closes the listeners, waits up to closeTimeout for requests in progress, and then closes
-// their connections. It must be called only once.
+// their connections, cancels their handlers and waits for those. It must be called only once.
 func (s *Server) Close() error {
 	if s.http == nil {
 		return s.closeListeners()
@@ -140,6 +153,9 @@ func (s *Server) Close() error {
 		err = s.http.Close()
 	}
 	s.serving.Wait()
+	if hung := s.scope.Close(); hung != nil {
+		s.logger.Warn("stopping without waiting for HTTP requests that hang", "err", hung)
+	}
 	return err
 }
 

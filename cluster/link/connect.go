@@ -17,6 +17,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
+	"kserver/internal/lifetime"
 	"kserver/internal/version"
 	"kserver/protocol/operations"
 	"kserver/security/clientconfig"
@@ -43,7 +44,7 @@ const (
 )
 
 // Sockets returns the Connector of a real broker. Each call reads the link's file again.
-func Sockets(b *configs.Broker) Connector {
+func Sockets(b *configs.Broker, scope *lifetime.Scope) Connector {
 	return func(link string, s *operations.LinkSettings, clusterID string) (*Connection, error) {
 		first, err := readAccess(b.LinkDir, s)
 		if err != nil {
@@ -52,7 +53,7 @@ func Sockets(b *configs.Broker) Connector {
 		var latest atomic.Pointer[access]
 		latest.Store(first)
 		cfg := peer.Config{
-			Foreign: true, ClientID: cmp.Or(first.tuning.ClientID, "kserver-link-"+link), SoftwareVersion: version.Number,
+			Foreign: true, ClientID: cmp.Or(first.tuning.ClientID, "kserver-link-"+link), SoftwareVersion: version.Number, Scope: scope,
 			ClusterID:      func() string { return clusterID },
 			ConnectTimeout: connectTimeout, BackoffMax: maxRedial, Login: func(peer.Node) sasl.Client { return latest.Load().file.Login },
 			MaxResponseBytes: max(b.Network.MaxRequestBytes, 4*maxFetchBytes), // followers could not fetch a larger batch
@@ -68,11 +69,23 @@ func Sockets(b *configs.Broker) Connector {
 			if err != nil || !next.fitsClientOf(first) {
 				return false
 			}
-			latest.Store(next)
+			sasl.Release(latest.Swap(next).file.Login)
 			return true
 		}
-		return &Connection{peer.New(cfg), first.bootstrap, first.tuning, reload}, nil
+		return &Connection{sourceClient{peer.New(cfg), &latest}, first.bootstrap, first.tuning, reload}, nil
 	}
+}
+
+// sourceClient is a client that owns its login.
+type sourceClient struct {
+	peer.Client
+	latest *atomic.Pointer[access]
+}
+
+// Close implements peer.Client.
+func (c sourceClient) Close() {
+	c.Client.Close()
+	sasl.Release(c.latest.Load().file.Login)
 }
 
 // access is what a link's settings and its file say about the way to the source.

@@ -16,6 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"kserver/internal/lifetime"
 )
 
 // Limits of the endpoint.
@@ -62,8 +64,8 @@ type Address struct {
 }
 
 // Open binds the addresses and starts serving the health checks. It returns nil if
-// there are no addresses. Unless open is true, the metrics need a Guard.
-func Open(addresses []Address, open bool, checks *Checks, logger *slog.Logger) (*Endpoint, error) {
+// there are no addresses. Unless open is true, the metrics need a Guard. scope waits for the connections that Close has closed.
+func Open(addresses []Address, open bool, checks *Checks, scope *lifetime.Scope, logger *slog.Logger) (*Endpoint, error) {
 	if len(addresses) == 0 {
 		return nil, nil
 	}
@@ -83,6 +85,15 @@ func Open(addresses []Address, open bool, checks *Checks, logger *slog.Logger) (
 	e.server = http.Server{
 		Handler: e.handler(checks), ReadTimeout: requestTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		BaseContext: func(net.Listener) context.Context { return scope.Context() },
+		ConnState: func(_ net.Conn, state http.ConnState) {
+			switch state {
+			case http.StateNew:
+				scope.Enter()
+			case http.StateClosed:
+				scope.Leave()
+			}
+		},
 	}
 	for _, l := range e.listeners {
 		e.serving.Go(func() {

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"kserver/cluster/api/telemetry"
+	"kserver/internal/lifetime"
 	"kserver/protocol"
 )
 
@@ -27,7 +28,7 @@ func open(t *testing.T, addresses ...string) *Endpoint {
 	for _, a := range addresses {
 		list = append(list, Address{HostPort: a})
 	}
-	e, err := Open(list, true, noChecks, slog.New(slog.DiscardHandler))
+	e, err := Open(list, true, noChecks, lifetime.New(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

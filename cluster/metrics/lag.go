@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/internal/lag"
+	"kserver/internal/lifetime"
 )
 
 // Limits on the work that a scrape does for consumer lag.
@@ -24,6 +25,7 @@ const (
 // lagRounds computes group lag on demand. One round runs at a time, and concurrent scrapes share it.
 type lagRounds struct {
 	read       func(context.Context, func(*lag.GroupLag)) error
+	scope      *lifetime.Scope
 	partitions bool // keep the lag of single partitions
 
 	mu      sync.Mutex
@@ -39,7 +41,7 @@ func (r *lagRounds) report() lag.Overview {
 	if running == nil {
 		running = make(chan struct{})
 		r.running = running
-		go r.run(running)
+		r.scope.Go(func() { r.run(running) })
 	}
 	r.mu.Unlock()
 	select {
@@ -94,7 +96,7 @@ func (c *catalogue) groupLag(src *Sources) {
 	partitionSeconds := c.gauge("partition_lag_seconds", "Consumer lag of a group on a partition, in seconds: the age of the oldest record that the group has not consumed yet."+onRequest, "group", "topic", "partition")
 	var rounds *lagRounds
 	if src != nil {
-		rounds = &lagRounds{read: src.GroupLag, partitions: src.Partitions}
+		rounds = &lagRounds{read: src.GroupLag, scope: src.Scope, partitions: src.Partitions}
 	}
 	c.section(func(s *sink) {
 		report := rounds.report()

@@ -20,6 +20,7 @@ import (
 	"kserver/cluster/replica/session"
 	"kserver/engine"
 	"kserver/internal/lag"
+	"kserver/internal/lifetime"
 	"kserver/netio"
 	"kserver/pagecache"
 	"kserver/protocol/operations"
@@ -42,6 +43,8 @@ type Sources struct {
 	Partitions bool
 	// GroupLag computes the lag of the groups that this broker coordinates.
 	GroupLag func(context.Context, func(*lag.GroupLag)) error
+	// Scope runs the calls of GroupLag, which may outlast a scrape. It may be nil.
+	Scope *lifetime.Scope
 	// Image returns the published metadata.
 	Image func() *metadata.MetadataImage
 	// MinISR returns min.insync.replicas of a topic, as metadata.Partition.MinISR takes it.

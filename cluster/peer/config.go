@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"kserver/internal/lifetime"
 	"kserver/security/sasl"
 )
 
@@ -31,6 +32,8 @@ type Config struct {
 	// Logger reports when a node becomes unreachable, unless Failed has handled the error, and when it
 	// is reachable again. By default messages are discarded.
 	Logger *slog.Logger
+	// Scope, if not nil, waits for the callbacks of the requests that are sent after Close.
+	Scope *lifetime.Scope
 	// Failed, if not nil, is called for each failed connection attempt and each unauthorized request.
 	// It reports whether it has handled the error, and must not block.
 	Failed func(to Node, err error) bool

@@ -58,7 +58,7 @@ func (l *lane) connect(timeout time.Duration) (net.Conn, net.Conn, versions, err
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = bare.Close() })
+	stop := l.p.closeAfter(ctx, bare)
 	conn, err := l.p.cfg.Protect(ctx, bare, l.to)
 	var known versions
 	if err == nil {

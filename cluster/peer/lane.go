@@ -2,7 +2,6 @@ package peer
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -80,7 +79,7 @@ func (l *lane) serve(conn, socket net.Conn, versions versions) (answered bool) {
 	if tcp, ok := socket.(tcpSocket); ok {
 		l.watch(tcp)
 	}
-	defer context.AfterFunc(l.p.closing, func() { _ = conn.Close() })()
+	defer l.p.closeAfter(l.p.closing, conn)()
 	lost := make(chan struct{})
 	var err error
 	l.p.running.Go(func() {

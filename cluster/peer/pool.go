@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"syscall"
 	"time"
@@ -92,7 +93,7 @@ func (p *pool) enqueue(key laneKey, c *call, timeout time.Duration) (l *lane, al
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		go c.done(nil, ErrClosed)
+		p.cfg.Scope.Go(func() { c.done(nil, ErrClosed) })
 		return nil, false
 	}
 	if l = p.lanes[key]; l == nil {
@@ -135,7 +136,7 @@ func (p *pool) Connect(to Node, timeout time.Duration, done func(error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		go done(ErrClosed)
+		p.cfg.Scope.Go(func() { done(ErrClosed) })
 		return
 	}
 	p.running.Go(func() {
@@ -156,6 +157,23 @@ func (p *pool) Close() {
 	p.mu.Unlock()
 	p.close()
 	p.running.Wait()
+}
+
+// closeAfter closes conn when ctx ends, unless stop is called first, as context.AfterFunc does. Close waits for that. Only a
+// running lane may call it, and must call stop.
+func (p *pool) closeAfter(ctx context.Context, conn io.Closer) (stop func() bool) {
+	p.running.Add(1)
+	cancel := context.AfterFunc(ctx, func() {
+		defer p.running.Done()
+		_ = conn.Close()
+	})
+	return func() bool {
+		canceled := cancel()
+		if canceled {
+			p.running.Done()
+		}
+		return canceled
+	}
 }
 
 // recordAttempt records the result of a connection attempt, logs state changes, and returns the error to

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/internal/lifetime"
 	"kserver/protocol"
 	"kserver/schema"
 	"kserver/schema/store"
@@ -37,6 +38,7 @@ type Schemas interface {
 // Validator holds what the checks of a broker share. Any goroutine may use it.
 type Validator struct {
 	Schemas Schemas
+	Scope   *lifetime.Scope // runs the lookups; it may be nil
 
 	waiting            atomic.Int64
 	rejected, deferred atomic.Int64
@@ -64,15 +66,15 @@ func (c *Check) Resolve(done func()) {
 		done()
 		return
 	}
-	go func() {
+	c.v.Scope.Go(func() {
 		c.resolvePending()
 		c.v.waiting.Add(-1)
 		done()
-	}()
+	})
 }
 
 func (c *Check) resolvePending() {
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
+	ctx, cancel := context.WithTimeout(c.v.Scope.Context(), resolveTimeout)
 	defer cancel()
 	if c.valid == nil {
 		c.valid = make(map[claim]bool)

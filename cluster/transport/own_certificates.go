@@ -17,7 +17,7 @@ func (s *Security) openProviderStores() {
 		}
 		lenient := *cfg
 		lenient.AllowDNChange, lenient.AllowSANChange = true, true
-		if store, err := certificates.Open(&lenient, certificates.Options{Name: "listener " + name, Logger: s.logger}); err == nil {
+		if store, err := certificates.Open(&lenient, certificates.Options{Name: "listener " + name, Clock: s.scope, Logger: s.logger}); err == nil {
 			s.watched[name] = store
 		}
 	}

@@ -30,15 +30,16 @@ type ownLogin struct {
 }
 
 // startLogin renews a client's tokens until ctx ends.
-func startLogin(ctx context.Context, client sasl.Client, logger *slog.Logger) *ownLogin {
+func (s *Security) startLogin(ctx context.Context, client sasl.Client) *ownLogin {
 	l := &ownLogin{client: client}
 	if renewer, ok := client.(sasl.Renewer); ok {
-		go l.renew(ctx, renewer, logger)
+		s.scope.Go(func() { l.renew(ctx, renewer, s.logger) })
 	}
 	return l
 }
 
 func (l *ownLogin) renew(ctx context.Context, renewer sasl.Renewer, logger *slog.Logger) {
+	defer renewer.Release()
 	for ctx.Err() == nil {
 		err := renewer.Renew(ctx)
 		if err != nil && l.err == nil && ctx.Err() == nil {

@@ -26,7 +26,7 @@ func NewPeers(b *configs.Broker, s *Security, hooks Hooks) peer.Pool {
 	n := &b.Network
 	logMisconfiguration := s.logMisconfigurations(n)
 	return peer.New(peer.Config{
-		ClientID: fmt.Sprintf("node-%d", b.NodeID), NodeID: b.NodeID, SoftwareVersion: version.Number, Logger: s.logger,
+		ClientID: fmt.Sprintf("node-%d", b.NodeID), NodeID: b.NodeID, SoftwareVersion: version.Number, Logger: s.logger, Scope: s.scope,
 		ClusterID: hooks.ClusterID, Disconnected: hooks.Disconnected,
 		CarriesClusterID: hooks.CarriesClusterID,
 		Failed: func(to peer.Node, err error) bool {

@@ -13,6 +13,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
+	"kserver/internal/lifetime"
 	"kserver/protocol"
 	"kserver/security/certificates"
 )
@@ -29,7 +30,7 @@ type Preflight struct {
 
 // NewPreflight loads the certificates of a node. clusterID is the id in its log directories, or "".
 func NewPreflight(b *configs.Broker, clusterID string) (*Preflight, error) {
-	s, err := OpenSecurity(b, slog.New(slog.DiscardHandler))
+	s, err := OpenSecurity(b, lifetime.New(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/internal/clock"
+	"kserver/internal/lifetime"
 	"kserver/protocol"
 	"kserver/security/certificates"
 )
@@ -26,6 +27,7 @@ type Security struct {
 	watched   map[string]*certificates.Store // stores, and those for identity providers
 	between   []string                       // the listeners on which this node connects to other nodes
 	logger    *slog.Logger
+	scope     *lifetime.Scope
 	peers     peerCertificates
 	saved     savedRevocations
 
@@ -35,10 +37,10 @@ type Security struct {
 	stop    context.CancelFunc
 }
 
-// OpenSecurity loads the certificates of all listeners.
-func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
+// OpenSecurity loads the certificates of all listeners. scope waits for the work that Close cancels.
+func OpenSecurity(b *configs.Broker, scope *lifetime.Scope, logger *slog.Logger) (*Security, error) {
 	n := &b.Network
-	s := &Security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger, stop: func() {}}
+	s := &Security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger, scope: scope, stop: func() {}}
 	s.between = []string{n.InterBroker, n.ToController}
 	s.saved.read(b.Storage.AllDirs())
 	for name, l := range n.Security {
@@ -46,7 +48,7 @@ func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 			continue
 		}
 		store, err := certificates.Open(l.TLS.Certificates, certificates.Options{
-			Name: "listener " + name, Clock: clock.System, Logger: logger, Uses: certificateUses(b, name), HasData: b.Storage.HoldsData(),
+			Name: "listener " + name, Clock: scope, Logger: logger, Uses: certificateUses(b, name), HasData: b.Storage.HoldsData(),
 			Previous: s.saved.lists[name],
 			Revoked: func() {
 				s.revoked()
@@ -72,10 +74,10 @@ func (s *Security) Start(revoked func()) {
 	}
 	for _, listener := range s.between {
 		if client := s.listeners[listener].Login; client != nil {
-			s.logins = append(s.logins, startLogin(ctx, client, s.logger))
+			s.logins = append(s.logins, s.startLogin(ctx, client))
 		}
 	}
-	go func() {
+	s.scope.Go(func() {
 		for len(s.stores) > 0 && ctx.Err() == nil {
 			if s.saved.failed.Load() != nil {
 				s.saveRevocations()
@@ -83,7 +85,7 @@ func (s *Security) Start(revoked func()) {
 			s.RecheckPeers(ctx)
 			clock.Sleep(clock.System, recheckInterval, ctx.Done())
 		}
-	}()
+	})
 }
 
 // CheckRevoked returns an error if the certificate of a listener's client is revoked. state is nil without TLS.

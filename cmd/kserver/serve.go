@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os/signal"
+	"sync"
 	"syscall"
 
 	"kserver/cluster"
@@ -106,8 +107,10 @@ func serveUntil(asked context.Context, b *configs.Broker, topics startTopics, lo
 			return errors.Join(err, stop(n, b, logger))
 		}
 		serving, cancel := context.WithCancel(asked)
+		var retrying sync.WaitGroup
+		defer retrying.Wait()
 		defer cancel()
-		go retryTopics(serving, later, broker, logger)
+		retrying.Go(func() { retryTopics(serving, later, broker, logger) })
 	}
 	if err := n.Start(); err != nil {
 		return explainStart(b, errors.Join(err, n.Stop(expired())))

@@ -17,10 +17,20 @@ type Executor interface {
 }
 
 // New returns an executor that has a goroutine only while there are functions to run.
-func New() Executor { return &queue{} }
+func New() Executor { return NewWith(func(run func()) { go run() }) }
+
+// NewWith is like New. start begins each goroutine of the executor, so that its owner can wait for it.
+func NewWith(start func(run func())) Executor {
+	q := &queue{}
+	run := q.run // allocated once
+	q.start = func() { start(run) }
+	return q
+}
 
 // queue implements Executor.
 type queue struct {
+	start func() // calls run on a new goroutine
+
 	mu      sync.Mutex
 	posted  []func()
 	running bool // run has a goroutine, or Begin is calling a function
@@ -36,7 +46,7 @@ func (q *queue) Post(f func()) {
 	q.posted = append(q.posted, f)
 	if !q.running {
 		q.running = true
-		go q.run()
+		q.start()
 	}
 }
 
@@ -69,7 +79,7 @@ func Begin(e Executor, first func() (rest func())) {
 	}
 	q.running = len(q.posted) > 0
 	if q.running {
-		go q.run()
+		q.start()
 	}
 }
 

@@ -22,6 +22,16 @@ type Renewer interface {
 	// Renew renews the credentials if that is due, and returns why the last attempt has failed. A node calls it every second, from
 	// one goroutine. It may block.
 	Renew(context.Context) error
+	// Release ends the work in the background. A later login or renewal starts it again. It is not named Close, because the
+	// client library would call that when any one of its clients closes.
+	Release()
+}
+
+// Release calls Renewer.Release, if c is a Renewer.
+func Release(c Client) {
+	if r, ok := c.(Renewer); ok {
+		r.Release()
+	}
 }
 
 // clients holds the constructors of the mechanisms that take a password or a delegation token.

@@ -136,6 +136,16 @@ func (o *keytabLogin) current() (*client.Client, error) {
 	return o.client, nil
 }
 
+// Release implements Renewer. It discards the tickets, which the library would otherwise renew forever.
+func (o *keytabLogin) Release() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.client != nil {
+		o.client.Destroy()
+		o.keys, o.client = nil, nil
+	}
+}
+
 // loggedIn returns a client with a ticket-granting ticket. It backs off while the KDC refuses the keys.
 func (o *keytabLogin) loggedIn() (*client.Client, error) {
 	c, err := o.current()

@@ -31,6 +31,7 @@ type tokenCache struct {
 	err           error         // of the last request
 	retry         time.Time     // no request begins earlier
 	pending       chan struct{} // closed when the running request ends; nil if none runs
+	cancel        func()        // cancels the running request
 	failures      clock.Backoff
 	worked        bool // a token has lasted until its renewal without a refusal
 	// A token that a broker has refused is renewed at replace. If its predecessor was refused too, the cause is probably a setting.
@@ -92,9 +93,21 @@ func (c *tokenCache) start(ctx context.Context) <-chan struct{} {
 	defer c.mu.Unlock()
 	if began := time.Now(); c.pending == nil && !began.Before(c.renew) && !began.Before(c.retry) {
 		c.pending = make(chan struct{})
+		ctx, c.cancel = context.WithCancel(ctx)
 		go c.fetch(ctx, began)
 	}
 	return c.pending
+}
+
+// Release implements Renewer. It cancels the running request, and waits for it.
+func (c *tokenCache) Release() {
+	c.mu.Lock()
+	pending, cancel := c.pending, c.cancel
+	c.mu.Unlock()
+	if pending != nil {
+		cancel()
+		<-pending
+	}
 }
 
 func (c *tokenCache) fetch(ctx context.Context, began time.Time) {
@@ -112,6 +125,7 @@ func (c *tokenCache) fetch(ctx context.Context, began time.Time) {
 			c.refusals.Reset()
 		}
 	}
+	c.cancel()
 	close(c.pending)
 	c.pending = nil
 }

@@ -95,6 +95,8 @@ func (f *tokenFile) get(context.Context) (string, error) {
 
 func (*tokenFile) refused() {}
 
+func (*tokenFile) Release() {}
+
 func (f *tokenFile) Renew(ctx context.Context) error {
 	token, err := f.get(ctx)
 	if expiry := tokenExpiry(token); !expiry.IsZero() && time.Now().After(expiry) {

@@ -216,3 +216,31 @@ func TestWorkingNodeRecoversWithTheProvider(t *testing.T) {
 		})
 	}
 }
+
+func TestReleaseEndsTheRequestForAToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running, hangs atomic.Bool
+		hangs.Store(true)
+		c := tokenClient{tokens: newTokenCache(func(ctx context.Context) (string, time.Duration, error) {
+			running.Store(true)
+			defer running.Store(false)
+			if hangs.Load() {
+				<-ctx.Done()
+			}
+			return "token", time.Hour, ctx.Err()
+		})}
+		hasty, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := c.get(hasty); err == nil || !running.Load() {
+			t.Fatalf("the request has not outlasted the login: %v", err)
+		}
+		if c.Release(); running.Load() {
+			t.Error("the request has outlasted Release")
+		}
+		hangs.Store(false)
+		time.Sleep(minRenewInterval)
+		if token, err := c.get(t.Context()); token != "token" {
+			t.Errorf("after Release: %q, %v", token, err)
+		}
+	})
+}

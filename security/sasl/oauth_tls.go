@@ -43,10 +43,10 @@ func CheckProviderTLS(cfg *certificates.Config) error {
 }
 
 // providerClient returns the HTTP client for requests to an identity provider. If cfg is nil, the
-// client trusts the system's CAs.
+// client trusts the system's CAs. It keeps no idle connection, which would outlive the node.
 func providerClient(cfg *certificates.Config) *http.Client {
 	if cfg == nil {
-		return http.DefaultClient
+		return &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
 	}
 	return &http.Client{Transport: providerTransport{cfg}}
 }

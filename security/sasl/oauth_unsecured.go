@@ -75,4 +75,6 @@ func (u *unsecuredTokens) get(context.Context) (string, error) {
 
 func (*unsecuredTokens) refused() {}
 
+func (*unsecuredTokens) Release() {}
+
 func (*unsecuredTokens) Renew(context.Context) error { return nil }

@@ -15,6 +15,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
+	"kserver/internal/lifetime"
 	"kserver/internal/machine"
 	"kserver/netio"
 	"kserver/protocol/operations"
@@ -34,8 +35,9 @@ type Config struct {
 	Disks func() []DiskLoad
 	// IsolatesDisks is set if a log directory may hang while the others stay in service.
 	IsolatesDisks bool
-	// KeepProcs is netio.Config.KeepProcs.
+	// KeepProcs and Scope are as in netio.Config.
 	KeepProcs bool
+	Scope     *lifetime.Scope
 	// LoginTimeout is how long a client may take to log in. The default is defaultLoginTimeout.
 	LoginTimeout time.Duration
 	// Logger defaults to discarding all output.
@@ -79,7 +81,7 @@ func New(cfg Config) (*Front, error) {
 	var err error
 	f.server, err = netio.New(netio.Config{
 		Backend: netio.Backend(n.Backend), Loops: n.EventLoops, MaxFrameBytes: n.MaxRequestBytes, Admission: f.admission,
-		Spared: nodeListeners(n), AttemptsFor: attemptsFor, KeepProcs: cfg.KeepProcs,
+		Spared: nodeListeners(n), AttemptsFor: attemptsFor, KeepProcs: cfg.KeepProcs, Scope: cfg.Scope,
 		IdleTimeout: n.IdleTimeout, OutputStallTimeout: n.OutputStallTimeout, InputStallTimeout: n.InputStallTimeout,
 		InputBudgetBytes: n.RequestMemoryBytes, MaxPendingRequests: n.MaxPending, MaxQueuedOutputBytes: n.MaxQueuedOutput,
 		FrameTimeout: n.RequestTimeout, FrameBytesPerSecond: n.RequestMinRate,
