@@ -253,7 +253,7 @@ step_tiered() {
 	need_binary
 	micromamba create -y -q -p "$work/s3" -c conda-forge minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41 rclone=1.73.3
 	local PATH=$PATH:$work/s3/bin
-	go_test -count=1 ./engine/objstore/s3 ./cluster/tier/bucket
+	go_test -count=1 ./engine/objstore/s3 ./cluster/tier/stores
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part tiered
 }
 

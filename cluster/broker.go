@@ -12,7 +12,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
 	"kserver/cluster/control/membership"
-	"kserver/cluster/link"
+	"kserver/cluster/link/sockets"
 	"kserver/cluster/metrics"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica/fetcher"
@@ -109,7 +109,7 @@ func (b *Broker) open(cfg Config) (err error) {
 		Warnings:     func() []string { return append(b.front.Unserved(), b.endpoint.Warnings()...) },
 		ShortOfCPU:   b.front.ShortOfCPU,
 		Peers:        func(hooks transport.Hooks) peer.Pool { return transport.NewPeers(cfg.Broker, b.security, hooks) },
-		Descriptors:  descriptors, Sources: link.Sockets(cfg.Broker, b.scope),
+		Descriptors:  descriptors, Sources: sockets.Connector(cfg.Broker, b.scope),
 	}.in(b.scope))
 	if err != nil {
 		return err

@@ -28,6 +28,7 @@ import (
 	"kserver/internal/clock"
 	"kserver/internal/lifetime"
 	"kserver/security/audit"
+	"kserver/security/sasl/kerberos"
 )
 
 // Node is a broker, a controller or both, without sockets: requests arrive through Requests.
@@ -89,11 +90,15 @@ func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 		return nil, err
 	}
 	initialUsers := login.HashOnce(cfg.Broker.InitialUsers)
+	replays := new(kerberos.Replays)
 	n.logins, err = login.New(login.Config{
 		Security: cfg.Broker.Network.Security, InitialUsers: initialUsers,
-		Image:       func() *metadata.MetadataImage { return n.control.Access.Credentials() },
-		Current:     func() bool { return n.control.Access.Current() },
-		PreferOwn:   func() bool { return n.control.Access.OwnPasswordIsNewer() },
+		Image:     func() *metadata.MetadataImage { return n.control.Access.Credentials() },
+		Current:   func() bool { return n.control.Access.Current() },
+		PreferOwn: func() bool { return n.control.Access.OwnPasswordIsNewer() },
+		Kerberos: func(k *configs.Kerberos) (login.Acceptor, error) {
+			return kerberos.NewAcceptor(kerberos.Service(*k), replays, env.Clock.Now, n.logger)
+		},
 		TokenSecret: cfg.Broker.Tokens.Secret, Logger: n.logger, Now: env.Clock.Now,
 	})
 	if err != nil {

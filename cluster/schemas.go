@@ -3,6 +3,7 @@ package cluster
 import (
 	"kserver/cluster/schemacheck"
 	"kserver/cluster/schemalog"
+	"kserver/schema/parsers"
 	"kserver/schema/store"
 )
 
@@ -16,13 +17,14 @@ type schemas struct {
 // composeSchemas connects the store of schemas to its topic, and to the validation of records.
 func (n *Node) composeSchemas() {
 	n.schemaLog = &schemalog.Log{
-		NodeID: n.cfg.Broker.NodeID, Leader: &schemalog.Leader{Image: n.control.Image, Replicas: n.replicas, Clock: n.env.Clock},
-		Peers: n.peers, Nodes: n.control.BrokerNode, CreateTopic: n.control.CreateSchemasTopic,
+		NodeID: n.cfg.Broker.NodeID,
+		Leader: &schemalog.Leader{Image: n.control.Image, Replicas: n.replicas, Parser: parsers.All, Clock: n.env.Clock},
+		Peers:  n.peers, Nodes: n.control.BrokerNode, CreateTopic: n.control.CreateSchemasTopic,
 		InTouch: func() bool { return n.control.Unready() == "" },
 	}
 	n.schemaStore = store.New(store.Config{
-		Log: n.schemaLog, Logger: n.logger, MaxBytes: n.cfg.Broker.Registry.MaxBytes, LoadBytes: n.cfg.Broker.Registry.LoadBytes,
-		Constraints: n.schemaConstraints,
+		Log: n.schemaLog, Parser: parsers.All, Logger: n.logger,
+		MaxBytes: n.cfg.Broker.Registry.MaxBytes, LoadBytes: n.cfg.Broker.Registry.LoadBytes, Constraints: n.schemaConstraints,
 	})
 	n.schemaLog.MaxIDs = n.schemaStore.MaxIDs
 	n.validator = &schemacheck.Validator{Schemas: n.schemaStore, Scope: n.env.Scope}

@@ -20,6 +20,7 @@ import (
 	"kserver/cluster/tier/cache"
 	"kserver/cluster/tier/manifest"
 	"kserver/cluster/tier/reader"
+	"kserver/cluster/tier/stores"
 	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/protocol"
@@ -44,7 +45,7 @@ func (n *Node) openBucket() (err error) {
 		return nil
 	}
 	if store == nil {
-		if store, err = bucket.Open(b.Remote); err != nil {
+		if store, err = stores.Open(b.Remote); err != nil {
 			return err
 		}
 	}

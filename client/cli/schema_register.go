@@ -19,6 +19,7 @@ import (
 	"kserver/internal/textfile"
 	"kserver/schema"
 	"kserver/schema/format"
+	"kserver/schema/parsers"
 )
 
 const schemaFileHelp = `
@@ -69,7 +70,7 @@ func (f schemaFile) load(s *session, r *schemas.Client, parent, name string) (ou
 		return out, client.Failf(client.ExitFailed, "%w", err)
 	}
 	if f.kind == "" && out.Type == schema.JSON {
-		if _, err := schema.Parse(schema.Avro, out.Text, nil); err == nil && strings.Contains(out.Text, `"fields"`) {
+		if _, err := parsers.All.Parse(schema.Avro, out.Text, nil); err == nil && strings.Contains(out.Text, `"fields"`) {
 			return out, client.Usagef("%s is an Avro schema, but .json stands for JSON Schema: name it .avsc, or give --type", name)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"kserver/client"
+	"kserver/schema/parsers"
 	"kserver/schema/store"
 	"kserver/schema/store/storetest"
 	"kserver/security/acl"
@@ -44,7 +45,7 @@ type testRegistry struct {
 func newTestRegistry(t *testing.T) *testRegistry {
 	r := &testRegistry{t: t, log: new(storetest.Log)}
 	logger := slog.New(slog.DiscardHandler)
-	s := store.New(store.Config{Log: r.log, Logger: logger})
+	s := store.New(store.Config{Parser: parsers.All, Log: r.log, Logger: logger})
 	t.Cleanup(s.Close)
 	handler := registry.New(registry.Config{Store: s, Access: openAccess{}, Logger: logger})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {

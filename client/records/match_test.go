@@ -10,6 +10,7 @@ import (
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
 	"kserver/schema"
+	"kserver/schema/parsers"
 )
 
 // registry has an Avro schema with ID 1, a JSON schema with ID 2 and a Protobuf schema with ID 3.
@@ -22,7 +23,7 @@ func (registry) ByID(id schema.ID, _ string) (*payload.Schema, error) {
 var testSchemas = sync.OnceValue(func() map[int32]*payload.Schema {
 	parsed := func(t schema.Type, text string) *payload.Schema {
 		s := &payload.Schema{Type: t}
-		s.Parsed, s.Err = schema.Parse(t, text, nil)
+		s.Parsed, s.Err = parsers.All.Parse(t, text, nil)
 		return s
 	}
 	return map[int32]*payload.Schema{

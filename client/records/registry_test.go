@@ -8,6 +8,7 @@ import (
 	"kserver/client/records/payload"
 	"kserver/schema"
 	"kserver/schema/catalog"
+	"kserver/schema/parsers"
 )
 
 // denied stands for a user who may not read the registry's topic.
@@ -18,7 +19,7 @@ func (denied) ByID(schema.ID, string) (*payload.Schema, error) {
 }
 
 func TestRegistryShowsVisibleSubjects(t *testing.T) {
-	c := catalog.New()
+	c := catalog.New(parsers.All)
 	for _, r := range []catalog.Request{
 		{Subject: "secret-value", Text: `"string"`}, {Subject: "open-value", Text: `"string"`}, {Subject: "secret-key", Text: `"long"`},
 		{Subject: ":.eu:cars-value", Text: `"int"`},

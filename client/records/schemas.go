@@ -19,6 +19,7 @@ import (
 	"kserver/schema/avro"
 	"kserver/schema/catalog"
 	"kserver/schema/format"
+	"kserver/schema/parsers"
 )
 
 const (
@@ -224,7 +225,7 @@ func (l *lookup) prepare(v *catalog.Version) *payload.Schema {
 // parse accepts any Avro schema that can decode data, because other registries may be less strict than ours.
 func parse(v *catalog.Version, dependencies []format.Dependency) (format.Schema, error) {
 	if v.Type != schema.Avro {
-		return schema.Parse(v.Type, v.Text, dependencies)
+		return parsers.All.Parse(v.Type, v.Text, dependencies)
 	}
 	texts := make([]string, len(dependencies))
 	for i, d := range dependencies {

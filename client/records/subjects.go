@@ -13,12 +13,13 @@ import (
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
 	"kserver/schema/catalog"
+	"kserver/schema/parsers"
 )
 
 // ReadCatalog returns the state of the registry that stores its schemas in the cluster, which is empty if there is
 // none. It reads the whole topic through cl, and so with that user's permissions.
 func ReadCatalog(ctx context.Context, cl *kgo.Client) (*catalog.Catalog, error) {
-	c := catalog.New()
+	c := catalog.New(parsers.All)
 	t, err := openTopic(ctx, cl, schemasTopic, false)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return c, nil

@@ -12,6 +12,7 @@ import (
 	"kserver/client"
 	"kserver/schema"
 	"kserver/schema/format"
+	"kserver/schema/parsers"
 )
 
 const (
@@ -62,7 +63,7 @@ func parse(v Version, fetch func(versionKey) (Version, error)) (_ format.Schema,
 	if err != nil {
 		return nil, 0, err
 	}
-	parsed, err := schema.Parse(v.Type, v.Text, needed)
+	parsed, err := parsers.All.Parse(v.Type, v.Text, needed)
 	if err != nil {
 		return nil, 0, DataError{fmt.Errorf("schema %d is not valid: %w", v.ID, err)}
 	}

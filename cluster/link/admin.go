@@ -199,7 +199,7 @@ func needsNoSource(before, after operations.LinkSettings) bool {
 }
 
 func (l *link) reachesSource(t *serial.Task) bool {
-	return serial.Within(t, connectTimeout, false, func(done func(bool)) {
+	return serial.Within(t, ConnectTimeout, false, func(done func(bool)) {
 		l.tasks.Go(func(t *serial.Task) {
 			_, err := l.source.catalog(t, []string{}, false)
 			done(err == nil)

@@ -19,8 +19,8 @@ import (
 const (
 	// lanes is the number of connections over which a log directory copies from one broker.
 	lanes = 2
-	// A fetcher doubles the size of its requests up to maxFetchBytes, while a response takes less than slowFetch.
-	minFetchBytes, maxFetchBytes = 256 << 10, 4 << 20
+	// A fetcher doubles the size of its requests up to MaxFetchBytes, while a response takes less than slowFetch.
+	minFetchBytes, MaxFetchBytes = 256 << 10, 4 << 20
 	slowFetch                    = 2 * time.Second
 	fetchWait                    = 500 * time.Millisecond
 	fetchTimeout                 = 30 * time.Second
@@ -198,7 +198,7 @@ func (f *fetcher) fetch(t *serial.Task) {
 	if f.turn = f.l.spend(bytes); took+pause >= slowFetch {
 		f.size = max(f.size/2, minFetchBytes)
 	} else if bytes >= size/2 {
-		f.size = min(2*f.size, maxFetchBytes)
+		f.size = min(2*f.size, MaxFetchBytes)
 	}
 	if moved {
 		f.fruitless.Reset()

@@ -20,8 +20,8 @@ type Tuning struct {
 	Ignored []string
 }
 
-// tuningOf reads the keys of the Java client and of librdkafka. The limits that are higher than the link's own need no notice.
-func tuningOf(settings map[string]string) (t Tuning) {
+// TuningOf reads the keys of the Java client and of librdkafka. The limits that are higher than the link's own need no notice.
+func TuningOf(settings map[string]string) (t Tuning) {
 	texts := map[string]*string{"client.id": &t.ClientID, "client.rack": &t.Rack}
 	numbers := map[string]*int32{
 		"fetch.min.bytes": &t.MinBytes, "fetch.max.bytes": &t.MaxBytes,
@@ -50,5 +50,5 @@ func tuningOf(settings map[string]string) (t Tuning) {
 func (t *Tuning) waitMs() int32 { return cmp.Or(t.WaitMs, int32(fetchWait.Milliseconds())) }
 
 func (t *Tuning) partitionBytes() int32 {
-	return min(cmp.Or(t.PartitionBytes, maxFetchBytes), maxFetchBytes)
+	return min(cmp.Or(t.PartitionBytes, MaxFetchBytes), MaxFetchBytes)
 }

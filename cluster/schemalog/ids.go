@@ -60,7 +60,7 @@ func (l *Log) askForIDs(ctx context.Context, t *metadata.Topic, at store.Positio
 
 // ReserveLostIDs returns the batch that reserves the ids which a log may have lost after its end. It blocks on the disk.
 func (l *Leader) ReserveLostIDs(log *engine.Log) ([]byte, error) {
-	schemas := catalog.New()
+	schemas := catalog.New(l.Parser)
 	for next := log.LogStartOffset(); next < log.LogEndOffset(); {
 		batches, err := log.ReadBatches(next, pageBytes)
 		if errors.Is(err, engine.ErrOffsetOutOfRange) { // compaction has left no batch

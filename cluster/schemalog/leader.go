@@ -11,6 +11,7 @@ import (
 	"kserver/internal/clock"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
+	"kserver/schema"
 	"kserver/schema/catalog"
 )
 
@@ -25,6 +26,7 @@ const (
 type Leader struct {
 	Image    func() *metadata.MetadataImage
 	Replicas *replica.Manager
+	Parser   schema.Parser
 	Clock    clock.Clock
 	// MaxIDs is store.Store.MaxIDs. Every broker serves it, whether it leads or not.
 	MaxIDs func() map[string]int32

@@ -35,7 +35,7 @@ func NewPeers(b *configs.Broker, s *Security, hooks Hooks) peer.Pool {
 			}
 			return logMisconfiguration(to, err)
 		},
-		Protect: s.Handshake, Login: func(to peer.Node) sasl.Client { return n.Security[to.Listener].Login },
+		Protect: s.Handshake, Login: func(to peer.Node) sasl.Client { return s.clients[to.Listener] },
 		ConnectTimeout: n.ConnectTimeout, ConnectTimeoutMax: n.ConnectTimeoutMax,
 		// A single record batch, from a topic or from the metadata log, may exceed the fetch size limit.
 		MaxResponseBytes: b.Replication.FetchResponseMaxBytes + max(n.MaxRequestBytes, 2*metadata.MaxBatchBytes),

@@ -18,6 +18,8 @@ import (
 	"kserver/internal/lifetime"
 	"kserver/protocol"
 	"kserver/security/certificates"
+	"kserver/security/sasl"
+	"kserver/security/sasl/kerberos"
 )
 
 // Security holds the TLS and SASL settings for the inbound and outbound connections of this node.
@@ -26,6 +28,7 @@ type Security struct {
 	stores    map[string]*certificates.Store // of the listeners with TLS
 	watched   map[string]*certificates.Store // stores, and those for identity providers
 	between   []string                       // the listeners on which this node connects to other nodes
+	clients   map[string]sasl.Client         // with which this node logs in, by listener; nil without SASL
 	logger    *slog.Logger
 	scope     *lifetime.Scope
 	peers     peerCertificates
@@ -43,7 +46,9 @@ func OpenSecurity(b *configs.Broker, scope *lifetime.Scope, logger *slog.Logger)
 	s := &Security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger, scope: scope, stop: func() {}}
 	s.between = []string{n.InterBroker, n.ToController}
 	s.saved.read(b.Storage.AllDirs())
+	s.clients = make(map[string]sasl.Client)
 	for name, l := range n.Security {
+		s.clients[name] = kerberos.Client(l.Login)
 		if l.TLS == nil {
 			continue
 		}
@@ -73,7 +78,7 @@ func (s *Security) Start(revoked func()) {
 		store.Watch()
 	}
 	for _, listener := range s.between {
-		if client := s.listeners[listener].Login; client != nil {
+		if client := s.clients[listener]; client != nil {
 			s.logins = append(s.logins, s.startLogin(ctx, client))
 		}
 	}

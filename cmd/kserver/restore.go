@@ -16,6 +16,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/cluster/tier/bucket"
+	"kserver/cluster/tier/stores"
 	"kserver/cmd/kserver/internal/restore"
 )
 
@@ -219,7 +220,7 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		if err != nil {
 			return usageError{err}
 		}
-		store, err := bucket.Open(settings)
+		store, err := stores.Open(settings)
 		if err != nil {
 			return err
 		}

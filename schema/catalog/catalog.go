@@ -17,7 +17,8 @@ import (
 
 // Catalog is the state of a registry.
 type Catalog struct {
-	owner *owner
+	parser schema.Parser
+	owner  *owner
 	// The caches are shared with all clones. The keys of parsed cover all the input of the parser, so no change of
 	// the catalog makes an item wrong.
 	parsed *cache[digest, format.Schema]
@@ -109,8 +110,8 @@ func (v Version) RuleSet() json.RawMessage {
 }
 
 // New returns an empty catalog.
-func New() *Catalog {
-	return &Catalog{owner: new(owner), parsed: new(cache[digest, format.Schema]), names: new(cache[*memo, []string])}
+func New(parser schema.Parser) *Catalog {
+	return &Catalog{parser: parser, owner: new(owner), parsed: new(cache[digest, format.Schema]), names: new(cache[*memo, []string])}
 }
 
 // Clone returns a copy. After that, only the copy may be changed.

@@ -15,6 +15,7 @@ import (
 	"kserver/internal/testkit/fuzzing"
 	"kserver/internal/testkit/heaptest"
 	"kserver/schema"
+	"kserver/schema/parsers"
 )
 
 // The tree agrees with a sorted slice, and no change shows in an earlier copy.
@@ -92,7 +93,7 @@ func generated(subject string, version, id int) Record {
 
 func TestRegistrationParsesEachVersionOnce(t *testing.T) {
 	const stored, added = 1000, 20
-	c := New()
+	c := New(parsers.All)
 	for i := 1; i <= stored; i++ {
 		if err := c.Apply(generated("a", i, i)); err != nil {
 			t.Fatal(err)
@@ -176,7 +177,7 @@ func FuzzApply(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, key1, value1, key2, value2 []byte) {
 		var log []Record
-		c := New()
+		c := New(parsers.All)
 		write := func(records ...Record) {
 			for _, r := range records {
 				if len(r.Value) == 0 {
@@ -188,7 +189,7 @@ func FuzzApply(f *testing.F) {
 			}
 		}
 		fuzzing.Bounded(t, 200*uint64(len(key1)+len(value1)+len(key2)+len(value2)), func() {
-			c, log = New(), nil
+			c, log = New(parsers.All), nil
 			write(Record{Key: key1, Value: value1}, Record{Key: key2, Value: value2})
 		})
 		write(c.Repairs()...)
@@ -228,7 +229,7 @@ func BenchmarkLoad(b *testing.B) {
 // A context with very high ids gets a reservation of its own.
 func TestReserveLostIDs(t *testing.T) {
 	const high = maxFollowedID + 1
-	c := New()
+	c := New(parsers.All)
 	apply := func(records ...Record) {
 		for _, r := range records {
 			if err := c.Apply(r); err != nil {
@@ -247,7 +248,7 @@ func TestReserveLostIDs(t *testing.T) {
 
 // Of two nodes of Redpanda's registry that give the same id, the one that writes first wins.
 func TestRecordAtAnotherOffsetDoesNotCount(t *testing.T) {
-	c := New()
+	c := New(parsers.All)
 	for offset, name := range []string{"int", "long"} {
 		err := c.Apply(Record{
 			Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1,"seq":0,"node":%d}`, name, offset),

@@ -101,7 +101,7 @@ func (c *Catalog) ReserveLostIDs(reserved int32) []Record {
 
 // OnlyIDs returns a catalog without schemas that has used up the same ids.
 func (c *Catalog) OnlyIDs() *Catalog {
-	ids := New()
+	ids := New(c.parser)
 	ids.RaiseIDs(c.MaxIDs())
 	return ids.Above(c.reserved)
 }

@@ -143,7 +143,7 @@ func (c *Catalog) propagateTags(n *candidate, previous *entry) error {
 	s := *n.content
 	old, err := c.parse(previous.subject, previous.content)
 	if err == nil {
-		s.text, err = schema.PropagateTags(parsed, old, parse)
+		s.text, err = c.parser.PropagateTags(parsed, old, parse)
 	}
 	if err != nil {
 		return invalidSchema(fmt.Errorf("the tags of version %d cannot be propagated: %w", previous.version, err))

@@ -9,6 +9,7 @@ import (
 	"kserver/internal/testkit/fuzzing"
 	"kserver/internal/testkit/heaptest"
 	"kserver/schema"
+	"kserver/schema/parsers"
 )
 
 func recordOf(key, value string) Record { return Record{Key: []byte(key), Value: []byte(value)} }
@@ -64,7 +65,7 @@ func TestSizeCoversMemory(t *testing.T) {
 			return recordOf(versionKey("a", i), fmt.Sprintf(`{"id":1,"schema":"%d","ruleSet":{"domainRules":[%s]}}`, i, repeated("{}", 50)))
 		},
 	} {
-		c, before := New(), heaptest.InUse()
+		c, before := New(parsers.All), heaptest.InUse()
 		for i := 1; i <= records; i++ {
 			_ = c.Apply(record(i)) // a skipped record may take memory too
 		}
@@ -105,19 +106,19 @@ func TestRecordsOverTheLimits(t *testing.T) {
 		"subject":    recordOf(versionKey(strings.Repeat("a", maxStoredSubjectBytes+1), 1), `{"id":7,"schema":"x"}`),
 	} {
 		fuzzing.Bounded(t, 4<<20, func() {
-			if c := New(); c.Apply(r) == nil || c.MaxID("") != 7 {
+			if c := New(parsers.All); c.Apply(r) == nil || c.MaxID("") != 7 {
 				t.Errorf("%s: %+v, and the highest id is %d", name, c.Size(), c.MaxID(""))
 			}
 		})
 	}
-	if err := New().Apply(recordOf(versionKey("a", 1), `{"id":1,"schema":"`+strings.Repeat(`{\",\\`, maxElements)+`"}`)); err != nil {
+	if err := New(parsers.All).Apply(recordOf(versionKey("a", 1), `{"id":1,"schema":"`+strings.Repeat(`{\",\\`, maxElements)+`"}`)); err != nil {
 		t.Errorf("the text of a schema counts as elements: %v", err)
 	}
 }
 
 // A record that deletes nothing must not visit all versions.
 func TestRepeatedDeletesCostLittle(t *testing.T) {
-	c := New()
+	c := New(parsers.All)
 	for i := 1; i <= 20_000; i++ {
 		s := content{typ: schema.Avro, text: fmt.Sprint(i)}
 		n := int32(i)
@@ -146,7 +147,7 @@ func TestRepairsCanBeWritten(t *testing.T) {
 	for _, size := range []int{maxStoredSubjectBytes - 10, maxStoredSubjectBytes + 1, maxKeyBytes / 7, 2 << 20} {
 		for _, letter := range []string{"x", "\x01"} {
 			long := strings.Repeat(letter, size)
-			c := New()
+			c := New(parsers.All)
 			for _, r := range []Record{
 				recordOf(versionKey(":."+long+":a", 1), `{"id":1}`),
 				maxIDRecord(".b"+long, 1), {Key: maxIDRecord(".b"+long, 1).Key},
@@ -172,7 +173,7 @@ func TestRecordNamesAreCached(t *testing.T) {
 	for i := range 200 {
 		text += fmt.Sprintf("message M%d {}", i)
 	}
-	c := New()
+	c := New(parsers.All)
 	for id := int32(1); id <= 20; id++ {
 		s := content{typ: schema.Protobuf, text: text}
 		c.put(&entry{context: defaultContext, subject: "a", version: id, id: id, content: s.withGUID()})

@@ -205,7 +205,7 @@ func (c *Catalog) parseCached(t schema.Type, text string, dependencies []format.
 	if parsed, ok := c.parsed.get(key); ok {
 		return parsed, nil
 	}
-	parsed, err := schema.Parse(t, text, dependencies)
+	parsed, err := c.parser.Parse(t, text, dependencies)
 	if err != nil {
 		return nil, err
 	}

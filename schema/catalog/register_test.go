@@ -9,6 +9,7 @@ import (
 	"unicode/utf16"
 
 	"kserver/schema"
+	"kserver/schema/parsers"
 )
 
 // logged is a catalog with the records that have made it.
@@ -30,7 +31,7 @@ func (c *logged) register(t *testing.T, r Request) Version {
 
 // Of two references with one name the first counts, so normalization must not always sort them.
 func TestNormalizationKeepsTheMeaningOfReferences(t *testing.T) {
-	c := &logged{Catalog: New()}
+	c := &logged{Catalog: New(parsers.All)}
 	proto := func(subject, text string, references ...schema.Reference) Request {
 		return Request{Subject: subject, Type: schema.Protobuf, Text: `syntax = "proto3"; ` + text, References: references, Normalize: true}
 	}
@@ -65,7 +66,7 @@ func TestDifferentSchemasHaveDifferentGUIDs(t *testing.T) {
 		{{Text: text}, {Text: text, Type: schema.JSON}},
 		{{Text: text, Metadata: []byte(`{"tags":{"a":["b"]}}`)}, {Text: text, Metadata: []byte(`{"properties":{"a":"b"}}`)}},
 	} {
-		c := &logged{Catalog: New()}
+		c := &logged{Catalog: New(parsers.All)}
 		in := func(subject string, r Request) Version {
 			r.Subject = subject
 			return c.register(t, r)
@@ -95,7 +96,7 @@ func TestDifferentSchemasHaveDifferentGUIDs(t *testing.T) {
 
 // A reference without a context leads to another schema in each context.
 func TestGUIDDependsOnWhatIsReferredTo(t *testing.T) {
-	c := &logged{Catalog: New()}
+	c := &logged{Catalog: New(parsers.All)}
 	bill := func(context string, size int) string {
 		c.register(t, Request{Subject: context + "money", Text: fmt.Sprintf(`{"type":"fixed","name":"Money","size":%d}`, size)})
 		return c.register(t, Request{

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"kserver/schema"
+	"kserver/schema/parsers"
 )
 
 // TestScripts runs the scenarios in testdata. s= is the subject, and the input is the schema or the settings. After
@@ -27,7 +28,7 @@ import (
 // With the argument records, a change also prints its records.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
-		s := &script{catalog: New()}
+		s := &script{catalog: New(parsers.All)}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out, records, err := s.run(t, d)
 			if e, ok := errors.AsType[*Error](err); ok {
@@ -218,7 +219,7 @@ func compact(log []Record) []Record {
 }
 
 func load(log []Record) *Catalog {
-	c := New()
+	c := New(parsers.All)
 	for _, r := range log {
 		_ = c.Apply(r) // foreign records are skipped
 	}

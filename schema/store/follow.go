@@ -100,7 +100,7 @@ type follower struct {
 }
 
 func (s *Store) follow() {
-	f := follower{Store: s, catalog: catalog.New(), lastRead: time.Now()}
+	f := follower{Store: s, catalog: catalog.New(s.config.Parser), lastRead: time.Now()}
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -188,7 +188,7 @@ func (f *follower) restart() {
 	f.reloads.Add(1)
 	f.freed.Add(f.catalog.Bytes())
 	f.noteIDs(f.catalog.MaxIDs())
-	f.catalog, f.at, f.reloaded, f.expected = catalog.New(), Position{}, true, f.used.Load()
+	f.catalog, f.at, f.reloaded, f.expected = catalog.New(f.config.Parser), Position{}, true, f.used.Load()
 }
 
 func (f *follower) publish() {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"kserver/internal/loglimit"
+	"kserver/schema"
 	"kserver/schema/catalog"
 )
 
@@ -31,7 +32,8 @@ var (
 
 // Config configures a Store.
 type Config struct {
-	Log Log
+	Log    Log
+	Parser schema.Parser
 	// Logger may be nil.
 	Logger *slog.Logger
 	// MaxBytes is the size of the catalog above which new versions are refused. A log that others have written

@@ -18,11 +18,13 @@ import (
 
 	"kserver/schema"
 	"kserver/schema/catalog"
+	"kserver/schema/parsers"
 	"kserver/schema/store"
 	"kserver/schema/store/storetest"
 )
 
 func open(t *testing.T, config store.Config) *store.Store {
+	config.Parser = parsers.All
 	s := store.New(config)
 	t.Cleanup(s.Close)
 	return s

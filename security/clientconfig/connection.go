@@ -20,6 +20,7 @@ import (
 	"kserver/security/certificates"
 	"kserver/security/providers"
 	"kserver/security/sasl"
+	"kserver/security/sasl/kerberos"
 )
 
 // Connection holds a client's TLS and SASL settings.
@@ -237,6 +238,7 @@ func (s settings) login(c *Connection) (err error) {
 	}
 	if err == nil {
 		c.Login, err = sasl.NewClient(mechanism, jaas, setting)
+		c.Login = kerberos.Client(c.Login)
 	}
 	if err != nil && key == protocolKey {
 		err = fmt.Errorf("is %s, but %s is missing, and librdkafka's keys give no login: %w", s.text(key, ""), jaasKey, err)

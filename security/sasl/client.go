@@ -65,7 +65,7 @@ func NewClient(mechanism string, j JAAS, setting func(key string) string) (Clien
 		})
 	}
 	if mechanism == GSSAPI {
-		return newTicketClient(j, setting("sasl.kerberos.service.name"), setting(Krb5ConfKey))
+		return newKerberosLogin(j, setting("sasl.kerberos.service.name"), setting(Krb5ConfKey))
 	}
 	newClient, known := clients[mechanism]
 	user, password := j.Options["username"], j.Options["password"]

@@ -3,10 +3,10 @@
 //
 //	client message -> Exchange.Next -> response, and finally an Identity
 //
-// The server side supports PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI. The caller
+// The server side supports PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER. The caller
 // supplies the credentials: passwords from JAAS ([ParseJAAS], [ReadJAASSection]), SCRAM [Credentials],
-// a [TokenVerifier], or a Kerberos [Keytab]. The client side is [Client], which nodes use to
-// authenticate to each other.
+// or a [TokenVerifier]. The client side is [Client], which nodes use to authenticate to each other.
+// Package kerberos has both sides of GSSAPI.
 //
 // An Exchange belongs to one login and to one goroutine at a time. Its work may take milliseconds: keep it off event
 // loops. Everything else may be used by any goroutine.

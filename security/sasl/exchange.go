@@ -59,8 +59,8 @@ type Refusal struct {
 // Error implements error.
 func (r *Refusal) Error() string { return r.Reason }
 
-// refuse returns a Refusal whose reason is only logged.
-func refuse(format string, args ...any) error { return &Refusal{Reason: fmt.Sprintf(format, args...)} }
+// Refuse returns a Refusal whose reason is only logged.
+func Refuse(format string, args ...any) error { return &Refusal{Reason: fmt.Sprintf(format, args...)} }
 
 // refusePublicly returns a Refusal whose reason is also sent to the client.
 func refusePublicly(format string, args ...any) error {

@@ -38,7 +38,7 @@ func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
 	}
 	m := oauthFirst().FindStringSubmatch(string(message))
 	if m == nil {
-		return nil, nil, refuse("the first message does not follow RFC 7628")
+		return nil, nil, Refuse("the first message does not follow RFC 7628")
 	}
 	var token []string
 	for pair := range strings.SplitSeq(m[2], "\x01") {
@@ -47,7 +47,7 @@ func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
 		}
 	}
 	if token == nil {
-		return nil, nil, refuse("the first message has no bearer token")
+		return nil, nil, Refuse("the first message has no bearer token")
 	}
 	identity, err := s.verifier.Verify(token[1])
 	if errors.Is(err, ErrUndecided) {

@@ -50,7 +50,7 @@ var (
 // Next implements Exchange.
 func (s *scramServer) Next(message []byte) ([]byte, *Identity, error) {
 	if !utf8.Valid(message) {
-		return nil, nil, refuse("the message is not UTF-8")
+		return nil, nil, Refuse("the message is not UTF-8")
 	}
 	if s.fullNonce == "" {
 		response, err := s.first(string(message))
@@ -63,12 +63,12 @@ func (s *scramServer) Next(message []byte) ([]byte, *Identity, error) {
 func (s *scramServer) first(message string) ([]byte, error) {
 	m := clientFirst().FindStringSubmatch(message)
 	if m == nil {
-		return nil, refuse("the first message does not follow RFC 5802")
+		return nil, Refuse("the first message does not follow RFC 5802")
 	}
 	authzid, bare, name, nonce, extensions := m[1], m[2], m[3], m[4], m[5]
 	user, ok := plainName(name)
 	if !ok {
-		return nil, refuse("the name %q is not encoded as RFC 5802 requires", name)
+		return nil, Refuse("the name %q is not encoded as RFC 5802 requires", name)
 	}
 	if id, ok := plainName(authzid); !ok || id != "" && id != user {
 		return nil, refusePublicly("Authentication failed: Client requested an authorization id that is different from username")
@@ -92,7 +92,7 @@ func (s *scramServer) first(message string) ([]byte, error) {
 func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 	m := clientFinal().FindStringSubmatch(message)
 	if m == nil {
-		return nil, nil, refuse("the last message does not follow RFC 5802")
+		return nil, nil, Refuse("the last message does not follow RFC 5802")
 	}
 	withoutProof, nonce := m[1], m[2]
 	proof, err := base64.StdEncoding.DecodeString(m[3])
@@ -100,9 +100,9 @@ func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 	key := s.mechanism.hmac(s.credential.StoredKey, signed)
 	switch {
 	case nonce != s.fullNonce && nonce != s.ownNonce+s.fullNonce:
-		return nil, nil, refuse("the client's nonce does not match this exchange")
+		return nil, nil, Refuse("the client's nonce does not match this exchange")
 	case err != nil || len(proof) != len(key):
-		return nil, nil, refuse("the client proof has the wrong length")
+		return nil, nil, Refuse("the client proof has the wrong length")
 	}
 	for i := range key {
 		key[i] ^= proof[i]
@@ -112,11 +112,11 @@ func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 	right := hmac.Equal(stored.Sum(nil), s.credential.StoredKey)
 	switch {
 	case !s.exists && s.identity.Token:
-		return nil, nil, refuse("there is no such delegation token")
+		return nil, nil, Refuse("there is no such delegation token")
 	case !s.exists:
-		return nil, nil, refuse("user %q has no credential for %s", s.identity.User, s.mechanism)
+		return nil, nil, Refuse("user %q has no credential for %s", s.identity.User, s.mechanism)
 	case !right:
-		return nil, nil, refuse("wrong password for user %q", s.identity.User)
+		return nil, nil, Refuse("wrong password for user %q", s.identity.User)
 	}
 	s.identity.Salt, s.identity.StoredKey = string(s.credential.Salt), string(s.credential.StoredKey)
 	signature := s.mechanism.hmac(s.credential.ServerKey, signed)

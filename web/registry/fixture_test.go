@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"kserver/schema/parsers"
 	"kserver/schema/store"
 	"kserver/schema/store/storetest"
 	"kserver/security/acl"
@@ -105,7 +106,7 @@ func newFixture(t testing.TB) fixture {
 
 func (f fixture) otherNode() fixture {
 	logger := slog.New(slog.DiscardHandler)
-	s := store.New(store.Config{Log: f.log, Logger: logger})
+	s := store.New(store.Config{Parser: parsers.All, Log: f.log, Logger: logger})
 	f.t.Cleanup(s.Close)
 	f.handler = New(Config{Store: s, Access: f.access, Logger: logger, ClusterID: func() string { return "c1" }, Version: "1.2.3"})
 	return f

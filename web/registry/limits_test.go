@@ -16,6 +16,7 @@ import (
 	"kserver/internal/testkit/fuzzing"
 	"kserver/internal/testkit/heaptest"
 	"kserver/schema/catalog"
+	"kserver/schema/parsers"
 	"kserver/schema/store"
 	"kserver/web"
 )
@@ -101,7 +102,7 @@ func TestWaitingRequestsAreBounded(t *testing.T) {
 		f.ok("POST /subjects/large/versions", largeSchema(large))
 		f.ok("POST /subjects/small/versions", posting(`"int"`))
 		for i := range 3000 {
-			_, records, _ := catalog.New().Register(catalog.Request{Subject: fmt.Sprint("s", i), Text: `"long"`})
+			_, records, _ := catalog.New(parsers.All).Register(catalog.Request{Subject: fmt.Sprint("s", i), Text: `"long"`})
 			records[0].Value = []byte(strings.Replace(string(records[0].Value), `"id":1`, `"id":3`, 1))
 			f.log.Add(records...)
 		}
@@ -119,7 +120,7 @@ func TestWaitingRequestsAreBounded(t *testing.T) {
 			{"planned records", "POST /subjects/large/versions", `{"metadata":{"properties":{"k":"v"}}}`},
 		} {
 			resume, logger := make(chan struct{}), slog.New(slog.DiscardHandler)
-			s := store.New(store.Config{Log: stalledLog{f.log, resume}})
+			s := store.New(store.Config{Parser: parsers.All, Log: stalledLog{f.log, resume}})
 			f.handler = New(Config{Store: s, Access: f.access, Logger: logger})
 			f.ok("POST /compatibility/subjects/large/versions", largeSchema(large)) // loads the log, and fills the cache
 			release, before := f.leaveMemory(left), heaptest.InUse()

@@ -20,6 +20,7 @@ import (
 
 	"kserver/schema"
 	"kserver/schema/catalog"
+	"kserver/schema/parsers"
 )
 
 func must[T any](value T, err error) T {
@@ -395,7 +396,7 @@ func TestListByRuleType(t *testing.T) {
 }
 
 func TestWorkEndsWithItsRequest(t *testing.T) {
-	c := catalog.New()
+	c := catalog.New(parsers.All)
 	_, records, _ := c.Register(catalog.Request{Subject: "a", Text: `"int"`})
 	if err := c.Apply(records[0]); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kserver/schema/catalog"
+	"kserver/schema/parsers"
 	"kserver/schema/store"
 )
 
@@ -92,7 +93,7 @@ func TestTakeoverNamesWhatIsLost(t *testing.T) {
 	} {
 		f.log.Add(catalog.Record{Key: []byte(r[0]), Value: []byte(r[1])})
 	}
-	s := store.New(store.Config{Log: f.log, Logger: slog.New(slog.NewTextHandler(lines, nil))})
+	s := store.New(store.Config{Parser: parsers.All, Log: f.log, Logger: slog.New(slog.NewTextHandler(lines, nil))})
 	for range 2 {
 		if err := s.View(t.Context(), func(*catalog.Catalog) error { return nil }); err != nil {
 			t.Error(err)

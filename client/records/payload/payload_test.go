@@ -9,6 +9,7 @@ import (
 
 	"kserver/schema"
 	"kserver/schema/avro"
+	"kserver/schema/parsers"
 )
 
 // registry is an in-memory schema registry.
@@ -41,7 +42,7 @@ func testRegistry(t testing.TB) registry {
 	if err != nil {
 		t.Fatal(err)
 	}
-	car, err := schema.Parse(schema.Protobuf, `syntax = "proto3"; message Car { string make = 1; } message Bus { int32 seats = 1; }`, nil)
+	car, err := parsers.All.Parse(schema.Protobuf, `syntax = "proto3"; message Car { string make = 1; } message Bus { int32 seats = 1; }`, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +148,7 @@ func TestNumbers(t *testing.T) {
 }
 
 func TestAmbiguousMessageIsShownByNumber(t *testing.T) {
-	parsed, err := schema.Parse(schema.Protobuf, `message M { map<bool, bool> m = 1; message A {} message B {} }`, nil)
+	parsed, err := parsers.All.Parse(schema.Protobuf, `message M { map<bool, bool> m = 1; message A {} message B {} }`, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,13 +1,10 @@
 package login
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -33,10 +30,19 @@ type Config struct {
 	InitialUsers func() []metadata.ScramCredential
 	// TokenSecret signs delegation tokens; "" disables them.
 	TokenSecret string
+	// Kerberos opens the server side of GSSAPI. It is required if a listener offers that.
+	Kerberos func(*configs.Kerberos) (Acceptor, error)
 	// Logger defaults to discarding all output.
 	Logger *slog.Logger
 	// Now defaults to time.Now.
 	Now func() time.Time
+}
+
+// Acceptor is the server side of a mechanism, such as kerberos.Acceptor.
+type Acceptor interface {
+	Begin() sasl.Exchange
+	// State reports whether any login can succeed, and what the mechanism lacks.
+	State() (usable bool, err error)
 }
 
 // Logins holds the SASL mechanisms of each listener of a node.
@@ -48,7 +54,6 @@ type Logins struct {
 	tokens    tokens
 	listeners map[string]*listener
 	keys      []*sasl.Keys
-	replays   sasl.Replays
 	removal   atomic.Pointer[Removal] // the latest, or nil
 
 	first, renewed, refused atomic.Int64
@@ -118,7 +123,11 @@ func (l *Logins) newMechanism(m configs.Mechanism, cfg Config) (out mechanism, e
 		out.users, out.begin = c, func() sasl.Exchange { return sasl.NewScram(scram, c) }
 		out.isConfigured = func(user string) bool { return c.isConfigured(scram, user) }
 	case m.Kerberos != nil:
-		err = l.setUpKerberos(&out, m.Kerberos, cfg.Logger)
+		acceptor, err := cfg.Kerberos(m.Kerberos)
+		if err != nil {
+			return out, err
+		}
+		out.begin, out.state = acceptor.Begin, acceptor.State
 	case m.OAuth != nil:
 		err = l.setUpOAuth(&out, m.OAuth, cfg.Logger)
 	default:
@@ -143,30 +152,6 @@ func (l *Logins) setUpOAuth(m *mechanism, o *configs.OAuth, logger *slog.Logger)
 	}
 	m.begin = func() sasl.Exchange { return sasl.NewOAuth(verifier) }
 	return nil
-}
-
-func (l *Logins) setUpKerberos(m *mechanism, k *configs.Kerberos, logger *slog.Logger) (err error) {
-	if k.Conf != "" {
-		if _, err := os.Stat(k.Conf); err != nil {
-			return fmt.Errorf("%s: %w", sasl.Krb5ConfKey, err)
-		}
-	}
-	cfg := sasl.KerberosConfig{Replays: &l.replays, Now: l.now}
-	if cfg.Keytab, err = sasl.OpenKeytab(k.Keytab, k.Principal, k.Conf); err != nil {
-		return err
-	}
-	realm, unread := sasl.DefaultRealm(k.Conf)
-	if unread != nil {
-		logger.Warn("ignoring a part of krb5.conf", "err", unread)
-	}
-	m.state = cfg.Keytab.State
-	if otherRules := len(k.Rules) > 1; realm == "" && slices.Contains(k.Rules, "DEFAULT") && (unread != nil || !otherRules) {
-		cfg.NoRealm = fmt.Errorf("the rule DEFAULT needs the default_realm of krb5.conf: %w", cmp.Or(unread, errors.New("it is not set")))
-		m.state = func() (bool, error) { return otherRules, cfg.NoRealm }
-	}
-	cfg.Rules, err = sasl.ParseKerberosRules(k.Rules, realm)
-	m.begin = func() sasl.Exchange { return sasl.NewGSSAPI(cfg) }
-	return err
 }
 
 // AwaitKeys waits for the first attempt to load the OAuth signing keys, or until ctx ends.

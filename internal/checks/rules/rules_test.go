@@ -26,6 +26,7 @@ type pkg struct {
 	Doc        string
 	GoFiles    []string
 	Imports    []string
+	Deps       []string
 }
 
 // rel is the package's path within the module, "." for its root.
@@ -60,7 +61,7 @@ func packages(t *testing.T, tags, pattern string) []pkg {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("go", "list", "-deps", "-tags", tags, "-json=ImportPath,Name,Dir,Doc,GoFiles,Imports", pattern)
+	cmd := exec.Command("go", "list", "-deps", "-tags", tags, "-json=ImportPath,Name,Dir,Doc,GoFiles,Imports,Deps", pattern)
 	cmd.Dir = root
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -124,6 +125,25 @@ func TestImports(t *testing.T) {
 			for _, v := range violations(p) {
 				t.Errorf("%s (tags %q)", v, tags)
 			}
+		}
+	}
+}
+
+func TestLargeLibrariesStayWithTheComposers(t *testing.T) {
+	list := packages(t, "", "./...")
+	for library, users := range largeLibraries {
+		used := false
+		for _, p := range list {
+			if !slices.Contains(p.Deps, library) {
+				continue
+			}
+			used = true
+			if !slices.Contains(composers, p.rel()) && !slices.Contains(users, p.rel()) {
+				t.Errorf("%s depends on %s: let a composer pass it in", p.rel(), library)
+			}
+		}
+		if !used {
+			t.Errorf("no package depends on %s", library)
 		}
 	}
 }

@@ -32,14 +32,16 @@ var allowed = []rule{
 	{"security/providers", nil},
 	{"security/certificates/...", []string{"security/certificates/..."}},
 	{"security/sasl", []string{"security/certificates"}},
-	{"security/clientconfig", []string{"security/awsidentity", "security/certificates", "security/providers", "security/sasl"}},
+	{"security/sasl/kerberos", []string{"security/sasl"}},
+	{"security/clientconfig", []string{"security/awsidentity", "security/certificates", "security/providers", "security/sasl/..."}},
 
 	// Schemas. They know neither brokers nor HTTP.
 	{"schema/format/...", []string{"schema/format"}},
 	{"schema/avro/...", []string{"schema/avro/...", "schema/format/...", "protocol/recordbatch"}},
 	{"schema/jsonschema/...", []string{"schema/format/..."}},
 	{"schema/protobuf/...", []string{"schema/format/..."}},
-	{"schema", []string{"schema/avro", "schema/format", "schema/jsonschema", "schema/protobuf"}},
+	{"schema", []string{"schema/format"}},
+	{"schema/parsers", []string{"schema", "schema/avro", "schema/format", "schema/jsonschema", "schema/protobuf"}},
 	{"schema/catalog", []string{"schema", "schema/format"}},
 	{"schema/store/...", []string{"schema", "schema/catalog", "schema/format", "schema/store"}},
 
@@ -101,10 +103,11 @@ var allowed = []rule{
 	{"cluster/agreement", []string{"cluster/configs", "cluster/metadata", "engine", "protocol/operations"}},
 	{"cluster/peer/...", []string{"cluster/peer", "protocol", "security/sasl"}},
 	{"cluster/transport", []string{
-		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "protocol/operations", "security/certificates", "security/sasl",
+		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "protocol/operations", "security/certificates", "security/sasl/...",
 	}},
 	{"cluster/disks", []string{"cluster/configs", "cluster/metadata", "engine/...", "protocol"}},
-	{"cluster/tier/bucket", []string{"cluster/configs", "cluster/metadata", "engine/objstore/..."}},
+	{"cluster/tier/bucket", []string{"cluster/configs", "cluster/metadata", "engine/objstore"}},
+	{"cluster/tier/stores", []string{"cluster/configs", "engine/objstore/..."}},
 
 	// Partitions.
 	{"cluster/replica/purgatory", nil},
@@ -162,7 +165,10 @@ var allowed = []rule{
 	// Cluster links.
 	{"cluster/link", []string{
 		"cluster/configs", "cluster/coordinator/group", "cluster/coordinator/txn", "cluster/metadata", "cluster/peer", "cluster/replica",
-		"engine", "engine/producer", "protocol/...", "security/acl", "security/clientconfig", "security/sasl",
+		"engine", "engine/producer", "protocol/...", "security/acl",
+	}},
+	{"cluster/link/sockets", []string{
+		"cluster/configs", "cluster/link", "cluster/peer", "protocol/operations", "security/clientconfig", "security/sasl",
 	}},
 
 	// The control plane.
@@ -233,7 +239,7 @@ var allowed = []rule{
 		"cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
 		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica/...", "cluster/transport",
 		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit", "security/certificates", "cluster/tier/...",
-		"cluster/schemacheck", "cluster/schemalog", "schema/store", "cluster/link",
+		"cluster/schemacheck", "cluster/schemalog", "schema/parsers", "schema/store", "cluster/link/...", "security/sasl/kerberos",
 	}},
 	{"cluster/sim", []string{"cluster/...", "engine/...", "protocol/..."}},
 
@@ -242,12 +248,13 @@ var allowed = []rule{
 	{"client/command", nil},
 	{"client", []string{"client/recordtext", "protocol", "protocol/operations"}},
 	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch", "schema/..."}},
-	{"client/schemas", []string{"client", "schema", "schema/format"}},
+	{"client/schemas", []string{"client", "schema", "schema/format", "schema/parsers"}},
 	{"client/verify", []string{"client", "protocol", "protocol/operations", "protocol/recordbatch"}},
 	{"client/connflags", []string{"client", "security/clientconfig"}},
 	{"client/cli", []string{
 		"client", "client/command", "client/connflags", "client/records", "client/recordtext", "client/schemas", "internal/health",
-		"client/verify", "protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig", "security/sasl",
+		"client/verify", "protocol/operations", "schema", "schema/format", "schema/parsers", "security/acl", "security/clientconfig",
+		"security/sasl",
 	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},
@@ -272,18 +279,19 @@ var allowed = []rule{
 		"client", "protocol/operations",
 		"cluster/adopt", "cluster/policy",
 		"cluster/configs", "cluster/control/quorum", "cluster/control/recovery", "cluster/peer", "cluster/tier/backup",
-		"cluster/tier/bucket", "cluster/transport", "cmd/kserver/internal/probe", "engine/...", "netio/...", "protocol", "security/sasl",
+		"cluster/tier/bucket", "cluster/tier/stores", "cluster/transport", "cmd/kserver/internal/probe", "engine/...", "netio/...",
+		"protocol", "security/sasl",
 	}},
 	{"cmd/kserver/internal/migrate", []string{
 		"client", "cluster/configs", "cluster/control/takeover", "cluster/metadata", "protocol", "protocol/operations",
 	}},
 	{"cmd/kserver/internal/restore", []string{
 		"client", "client/recordtext", "cluster/configs", "cluster/metadata", "cluster/tier/...", "engine/objstore", "protocol/...",
-		"schema/catalog",
+		"schema/catalog", "schema/parsers",
 	}},
 	{"cmd/kserver", []string{
 		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
-		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...", "protocol",
+		"cluster/tier/bucket", "cluster/tier/stores", "cmd/kserver/internal/...", "engine/...", "protocol",
 		"security/clientconfig", "security/providers", "web/...",
 	}},
 	{"cmd/kbench/wire", nil},
@@ -313,3 +321,20 @@ var clientLibraries = []string{
 
 // mayUseUnsafe are the packages that may import unsafe.
 var mayUseUnsafe = []string{"netio/uring/..."}
+
+// composers put a node, a client or a command together. They may depend on all largeLibraries.
+var composers = []string{
+	"cluster", "cluster/link/sockets", "cluster/sim", "client/cli", "client/connflags", "security/clientconfig", "bench/volumes",
+	"cmd/kbench", "cmd/kserver", "cmd/kserver/internal/diagnose", "cmd/kserver/internal/doctor",
+}
+
+// largeLibraries lists the other packages that may depend on a library, directly or not. Each of them makes a test program slower
+// to link.
+var largeLibraries = map[string][]string{
+	"github.com/jcmturner/gokrb5/v8/client": {"security/sasl/kerberos", "cluster/transport"},
+	"github.com/aws/aws-sdk-go-v2/aws":      {"security/awsidentity", "engine/objstore/s3", "cluster/tier/stores"},
+	"github.com/bufbuild/protocompile": {
+		"schema/protobuf", "schema/parsers", "client/records", "client/schemas", "web/console", "web/registry",
+		"cmd/kserver/internal/restore",
+	},
+}

@@ -11,6 +11,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/tier/bucket"
+	"kserver/cluster/tier/stores"
 	"kserver/engine/objstore"
 )
 
@@ -21,7 +22,7 @@ func objectStore(ctx context.Context, b *configs.Broker) []Finding {
 	if b.Remote.URL == "" || !b.Roles.Broker {
 		return nil
 	}
-	store, err := bucket.Open(b.Remote)
+	store, err := stores.Open(b.Remote)
 	if err != nil {
 		return []Finding{{Problem, storeCheck, err.Error(), "correct " + configs.RemoteURL}}
 	}

@@ -11,6 +11,7 @@ import (
 	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 	"kserver/schema/catalog"
+	"kserver/schema/parsers"
 )
 
 // maxSchemaBatchBytes bounds the memory for one decompressed batch of _schemas.
@@ -36,7 +37,7 @@ func (r *Restorer) reserveSchemaIDs(ctx context.Context, stored *metadata.Metada
 
 // readSchemas returns what it has read of the registry's snapshot, also after an error.
 func (r *Restorer) readSchemas(ctx context.Context, topic metadata.UUID) (*catalog.Catalog, error) {
-	schemas := catalog.New()
+	schemas := catalog.New(parsers.All)
 	a, err := backup.FindSnapshot(ctx, r.Store, manifest.Partition{TopicID: topic})
 	if errors.Is(err, objstore.ErrNotFound) { // all schemas are newer than the backup
 		return schemas, nil

@@ -1,4 +1,4 @@
-package schema
+package parsers
 
 import (
 	"encoding/base64"
@@ -14,9 +14,8 @@ import (
 	"kserver/schema/protobuf"
 )
 
-// PropagateTags returns a text of s that also has the inline tags of previous, which is of the same type. parse parses
-// a text with the dependencies of s.
-func PropagateTags(s, previous format.Schema, parse func(text string) (format.Schema, error)) (string, error) {
+// PropagateTags implements schema.Parser.
+func (all) PropagateTags(s, previous format.Schema, parse func(text string) (format.Schema, error)) (string, error) {
 	if s, ok := s.(interface {
 		WithTagsOf(format.Schema) (string, error)
 	}); ok {

@@ -1,4 +1,4 @@
-package sasl
+package kerberos
 
 import (
 	"bytes"
@@ -20,6 +20,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"kserver/security/sasl"
 )
 
 const service = "kafka/h@R"
@@ -141,9 +143,9 @@ func (c *kerberosClient) last(t testing.TB, offer []byte) []byte {
 }
 
 // login authenticates the client without mutual authentication.
-func (c *kerberosClient) login(t testing.TB, cfg KerberosConfig) (*Identity, error) {
+func (c *kerberosClient) login(t testing.TB, cfg serverConfig) (*sasl.Identity, error) {
 	t.Helper()
-	e := NewGSSAPI(cfg)
+	e := newExchange(cfg)
 	offer, who, err := e.Next(c.first(t))
 	if err != nil || who != nil {
 		return who, err
@@ -152,22 +154,22 @@ func (c *kerberosClient) login(t testing.TB, cfg KerberosConfig) (*Identity, err
 	return who, err
 }
 
-func newKerberosConfig(t testing.TB, path string) KerberosConfig {
+func newServerConfig(t testing.TB, path string) serverConfig {
 	t.Helper()
-	k, err := OpenKeytab(writeKeytab(t, path, service, "s"), service, "")
+	k, err := openKeytab(writeKeytab(t, path, service, "s"), service, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules, err := ParseKerberosRules([]string{"DEFAULT"}, "R")
+	rules, err := sasl.ParseKerberosRules([]string{"DEFAULT"}, "R")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return KerberosConfig{Keytab: k, Rules: rules, Replays: new(Replays)}
+	return serverConfig{Keytab: k, Rules: rules, Replays: new(Replays)}
 }
 
 func TestGSSAPI(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keytab")
-	cfg := newKerberosConfig(t, path)
+	cfg := newServerConfig(t, path)
 	other := writeKeytab(t, filepath.Join(t.TempDir(), "other"), service, "other")
 	elsewhere := writeKeytab(t, filepath.Join(t.TempDir(), "elsewhere"), "http/h@R", "s")
 	for name, c := range map[string]struct {
@@ -194,7 +196,7 @@ func TestGSSAPI(t *testing.T) {
 		client := newKerberosClient(path)
 		c.change(client)
 		who, err := client.login(t, cfg)
-		refusal, refused := errors.AsType[*Refusal](err)
+		refusal, refused := errors.AsType[*sasl.Refusal](err)
 		switch {
 		case c.want == "" && (err != nil || who.User != "alice" || who.Expires.IsZero()):
 			t.Errorf("%s: %+v, %v", name, who, err)
@@ -208,10 +210,10 @@ func TestGSSAPI(t *testing.T) {
 // authenticator back.
 func TestServersProof(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keytab")
-	cfg := newKerberosConfig(t, path)
+	cfg := newServerConfig(t, path)
 	c := newKerberosClient(path)
 	c.flags = gssapi.ContextFlagMutual
-	e := NewGSSAPI(cfg)
+	e := newExchange(cfg)
 	response, who, err := e.Next(c.first(t))
 	if err != nil || who != nil {
 		t.Fatal(who, err)
@@ -245,13 +247,13 @@ func TestServersProof(t *testing.T) {
 // TestReplays checks that replayed messages are rejected.
 func TestReplays(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keytab")
-	cfg := newKerberosConfig(t, path)
+	cfg := newServerConfig(t, path)
 	c := newKerberosClient(path)
 	first := c.first(t)
-	if _, _, err := NewGSSAPI(cfg).Next(first); err != nil {
+	if _, _, err := newExchange(cfg).Next(first); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := NewGSSAPI(cfg).Next(first); err == nil || !strings.Contains(err.Error(), "was already used") {
+	if _, _, err := newExchange(cfg).Next(first); err == nil || !strings.Contains(err.Error(), "was already used") {
 		t.Error(err)
 	}
 	var r Replays
@@ -270,7 +272,7 @@ func TestReplays(t *testing.T) {
 // TestNewKeys checks that a keytab is reloaded when it changes, and that a damaged keytab is ignored.
 func TestNewKeys(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keytab")
-	cfg := newKerberosConfig(t, path)
+	cfg := newServerConfig(t, path)
 	if err := os.WriteFile(path, []byte("\x05\x02\x00\x00\x00\x50secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -285,18 +287,18 @@ func TestNewKeys(t *testing.T) {
 		t.Error(err)
 	}
 	for principal, want := range map[string]string{"kafka/other@R": "has no key for kafka/other@R", "kafka/@R": "is not of the form"} {
-		if _, err := OpenKeytab(path, principal, ""); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := openKeytab(path, principal, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", principal, err)
 		}
 	}
-	if _, err := OpenKeytab(path+"-none", service, ""); !errors.Is(err, os.ErrNotExist) {
+	if _, err := openKeytab(path+"-none", service, ""); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
 }
 
 func TestKeyVersions(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keytab")
-	cfg := newKerberosConfig(t, path)
+	cfg := newServerConfig(t, path)
 	keys, _ := cfg.Keytab.read()
 	other := writeKeytab(t, path+"-other", service, "other")
 	for _, version := range []uint32{0, 7} { // tickets name version 1
@@ -304,7 +306,7 @@ func TestKeyVersions(t *testing.T) {
 		if _, err := newKerberosClient(path).login(t, cfg); err != nil {
 			t.Errorf("the right key as version %d: %v", version, err)
 		}
-		if who, err := newKerberosClient(other).login(t, cfg); who != nil || errors.Is(err, ErrUndecided) != (version == 0) {
+		if who, err := newKerberosClient(other).login(t, cfg); who != nil || errors.Is(err, sasl.ErrUndecided) != (version == 0) {
 			t.Errorf("a wrong key as version %d: %v, %v", version, who, err)
 		}
 		if _, _, err := anyVersion(keys).GetEncryptionKey(cfg.Keytab.name, "R", 1, etypeID.AES256_CTS_HMAC_SHA1_96); err != nil {
@@ -319,7 +321,7 @@ func TestKeyVersions(t *testing.T) {
 // Anyone with a ticket can encrypt any bytes as the authenticator, which changes to the ciphertext never reach.
 func FuzzAuthenticator(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "keytab")
-	cfg, c := newKerberosConfig(f, path), newKerberosClient(path)
+	cfg, c := newServerConfig(f, path), newKerberosClient(path)
 	var req messages.APReq
 	_, body, _ := bytes.Cut(c.first(f), apReqStart)
 	if err := req.Unmarshal(body); err != nil {
@@ -337,7 +339,7 @@ func FuzzAuthenticator(f *testing.F) {
 		token, _ := gssapi.NewInitiatorWrapToken(append([]byte{}, choice...), c.key)
 		last, _ := token.Marshal()
 		cfg.Replays = new(Replays)
-		e := NewGSSAPI(cfg)
+		e := newExchange(cfg)
 		_, who, err := e.Next(first)
 		if err == nil {
 			_, who, err = e.Next(last)
@@ -350,7 +352,7 @@ func FuzzAuthenticator(f *testing.F) {
 
 func FuzzGSSAPI(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "keytab")
-	cfg := newKerberosConfig(f, path)
+	cfg := newServerConfig(f, path)
 	c := newKerberosClient(path)
 	first := c.first(f)
 	f.Add(first, []byte{}, 100, byte(1))
@@ -361,12 +363,12 @@ func FuzzGSSAPI(f *testing.F) {
 			first[at] ^= change
 		}
 		cfg.Replays = new(Replays)
-		e := NewGSSAPI(cfg)
+		e := newExchange(cfg)
 		_, who, err := e.Next(first)
 		if err == nil {
 			_, who, err = e.Next(last)
 		}
-		if _, refused := errors.AsType[*Refusal](err); who != nil || err != nil && !refused && !errors.Is(err, ErrUndecided) {
+		if _, refused := errors.AsType[*sasl.Refusal](err); who != nil || err != nil && !refused && !errors.Is(err, sasl.ErrUndecided) {
 			t.Fatalf("%+v, %v", who, err)
 		}
 	})

@@ -1,4 +1,4 @@
-package sasl
+package kerberos
 
 import (
 	"fmt"
@@ -41,7 +41,7 @@ func TestKrb5Conf(t *testing.T) {
 		t.Errorf("got %swant %s", got, want)
 	}
 	t.Setenv("KRB5_CONFIG", dir+"/none:"+path)
-	if realm, _ := DefaultRealm(""); realm != "R" {
+	if realm, _ := defaultRealm(""); realm != "R" {
 		t.Errorf("a list of files: realm %q", realm)
 	}
 	for want, text := range map[string]string{"in a loop": strings.Repeat("include "+dir+"/bad\n", 2), "no such file": "includedir /none"} {

@@ -1,4 +1,4 @@
-package bucket
+package stores
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/tier/bucket"
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/slowtest"
 	"kserver/internal/testkit/testport"
@@ -37,10 +38,10 @@ func TestRcloneIgnoresConditions(t *testing.T) {
 	}
 	defer store.(io.Closer).Close()
 	testkit.Slow.WaitFor(t, "the server", func() bool {
-		err = CheckConditions(t.Context(), store, "node")
+		err = bucket.CheckConditions(t.Context(), store, "node")
 		return !errors.Is(err, syscall.ECONNREFUSED)
 	})
-	if !errors.Is(err, ErrIgnoresConditions) {
+	if !errors.Is(err, bucket.ErrIgnoresConditions) {
 		t.Errorf("got %v", err)
 	}
 }

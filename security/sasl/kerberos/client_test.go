@@ -1,4 +1,4 @@
-package sasl
+package kerberos
 
 import (
 	"encoding/binary"
@@ -16,6 +16,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"kserver/security/certificates/certificatestest"
+	"kserver/security/sasl"
 )
 
 func TestRefusedKeytabBacksOff(t *testing.T) {
@@ -38,9 +39,9 @@ func TestRefusedKeytabBacksOff(t *testing.T) {
 		}
 	}()
 	conf := certificatestest.File(t, t.TempDir(), "krb5.conf", "[realms]\nR = {\nkdc = ", kdc.LocalAddr().String(), "\n}")
-	j := JAAS{Options: map[string]string{"principal": "node@R", "keyTab": writeKeytab(t, conf+".keytab", "node@R", "p")}}
+	login := sasl.KerberosLogin{Principal: "node@R", Keytab: writeKeytab(t, conf+".keytab", "node@R", "p"), Service: "kafka", Conf: conf}
 	synctest.Test(t, func(t *testing.T) {
-		c, _ := newTicketClient(j, "kafka", conf)
+		c := Client(login)
 		for range 60 {
 			if _, _, err := c.Authenticate(t.Context(), "broker"); !strings.Contains(fmt.Sprint(err), "CLIENT_REVOKED") {
 				t.Fatal(err)
@@ -78,12 +79,8 @@ func loginAt(t *testing.T, responds func(*messages.ASReq) bool) *keytabLogin {
 	}()
 	conf := certificatestest.File(t, t.TempDir(), "krb5.conf",
 		"[libdefaults]\nudp_preference_limit = 1\n[realms]\nR = {\nkdc = ", kdc.Addr().String(), "\n}")
-	j := JAAS{Options: map[string]string{"principal": "node@R", "keyTab": writeKeytab(t, conf+".keytab", "node@R", "p")}}
-	login, err := newTicketClient(j, "kafka", conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return login.(*keytabLogin)
+	login := sasl.KerberosLogin{Principal: "node@R", Keytab: writeKeytab(t, conf+".keytab", "node@R", "p"), Service: "kafka", Conf: conf}
+	return Client(login).(*keytabLogin)
 }
 
 // TestKDCThatNeedsPreauthentication imitates ApacheDS, which hangs up on a request with an empty list of pre-authentication data.

@@ -1,4 +1,4 @@
-package sasl
+package kerberos
 
 import (
 	"cmp"
@@ -15,6 +15,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"kserver/security/sasl"
 )
 
 // Keytab is a file with a service's keys, which are used to decrypt the tickets of its clients. The
@@ -42,14 +44,14 @@ type sighting struct {
 // sightingLife is how long State reports a ticket that needed a newer key.
 const sightingLife = 5 * time.Minute
 
-// OpenKeytab reads a keytab, which must contain a key for the principal, such as
+// openKeytab reads a keytab, which must contain a key for the principal, such as
 // kafka/host.example.org@EXAMPLE.ORG. A principal without a realm gets the DefaultRealm of conf.
-func OpenKeytab(path, principal, conf string) (*Keytab, error) {
+func openKeytab(path, principal, conf string) (*Keytab, error) {
 	k := &Keytab{path: strings.TrimPrefix(path, "FILE:")}
 	k.name, k.realm = types.ParseSPNString(principal)
 	if k.realm == "" {
 		var err error
-		if k.realm, err = DefaultRealm(conf); k.realm == "" && err != nil {
+		if k.realm, err = defaultRealm(conf); k.realm == "" && err != nil {
 			return nil, fmt.Errorf("the principal %q has no realm: %w", principal, err)
 		}
 	}
@@ -111,13 +113,13 @@ func (k *Keytab) decrypt(ticket *messages.Ticket) error {
 	version := ticket.EncPart.KVNO
 	switch {
 	case unread != nil:
-		return fmt.Errorf("%w: %w", ErrUndecided, unread)
+		return fmt.Errorf("%w: %w", sasl.ErrUndecided, unread)
 	case version > newest:
 		err := fmt.Errorf("a ticket needs key version %d, and the newest in %s is %d", version, k.path, newest)
 		k.outdated.Store(&sighting{time.Now(), err})
-		return fmt.Errorf("%w: %w", ErrUndecided, err)
+		return fmt.Errorf("%w: %w", sasl.ErrUndecided, err)
 	}
-	return refuse("the ticket cannot be decrypted with the keys of %s: it needs version %d of type %d", k.path, version, ticket.EncPart.EType)
+	return sasl.Refuse("the ticket cannot be decrypted with the keys of %s: it needs version %d of type %d", k.path, version, ticket.EncPart.EType)
 }
 
 // State is like Keys.State, as of the last login.

@@ -1,17 +1,16 @@
-package login
+package kerberos
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"kserver/cluster/configs"
-	"kserver/security/sasl"
+	"time"
 )
 
-// TestKrb5Conf: the configured file supplies the realm of a principal, and must exist.
-func TestKrb5Conf(t *testing.T) {
+// TestConfOfAnAcceptor: the configured file supplies the realm of a principal, and must exist.
+func TestConfOfAnAcceptor(t *testing.T) {
 	dir := t.TempDir()
 	conf, keytab := filepath.Join(dir, "krb5.conf"), filepath.Join(dir, "empty.keytab")
 	for path, text := range map[string]string{conf: "[libdefaults]\ndefault_realm = OURS.EXAMPLE\n", keytab: "\x05\x02\x00\x00\x00\x00"} {
@@ -20,8 +19,7 @@ func TestKrb5Conf(t *testing.T) {
 		}
 	}
 	for path, want := range map[string]string{conf: "no key for kafka/h@OURS.EXAMPLE", conf + ".missing": "java.security.krb5.conf"} {
-		mechanism := configs.Mechanism{Name: sasl.GSSAPI, Kerberos: &configs.Kerberos{Keytab: keytab, Principal: "kafka/h", Conf: path}}
-		_, err := New(Config{Security: map[string]configs.Security{"A": {SASL: &configs.SASL{Mechanisms: []configs.Mechanism{mechanism}}}}})
+		_, err := NewAcceptor(Service{Keytab: keytab, Principal: "kafka/h", Conf: path}, new(Replays), time.Now, slog.New(slog.DiscardHandler))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", path, err, want)
 		}

@@ -1,4 +1,6 @@
-package bucket
+// Package stores opens the object store that the settings name. The libraries for S3 are large, so only the packages that compose a
+// node or a command import it.
+package stores
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package sasl
+package kerberos
 
 import (
 	"bytes"
@@ -17,12 +17,14 @@ import (
 	"github.com/jcmturner/gokrb5/v8/iana/msgtype"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"kserver/security/sasl"
 )
 
-// KerberosConfig configures the server side of GSSAPI.
-type KerberosConfig struct {
+// serverConfig configures the server side of GSSAPI.
+type serverConfig struct {
 	Keytab *Keytab
-	Rules  KerberosRules
+	Rules  sasl.KerberosRules
 	// NoRealm says why the default realm that Rules need is unknown, or is nil.
 	NoRealm error
 	// Replays is the replay cache, shared by all listeners of a node.
@@ -41,9 +43,9 @@ const clockSkew = 5 * time.Minute
 //	server: the security layers on offer (none). This message and the next are signed
 //	client: the chosen layer and the authorization id
 type gssapiServer struct {
-	cfg KerberosConfig
+	cfg serverConfig
 	// next processes the client's next message.
-	next    func(message []byte) ([]byte, *Identity, error)
+	next    func(message []byte) ([]byte, *sasl.Identity, error)
 	expires time.Time // when the ticket stops being accepted
 
 	principal string // the client's principal, such as alice@EXAMPLE.ORG
@@ -52,8 +54,8 @@ type gssapiServer struct {
 	sequence  int64
 }
 
-// NewGSSAPI begins a login by GSSAPI.
-func NewGSSAPI(cfg KerberosConfig) Exchange {
+// newExchange begins a login by GSSAPI.
+func newExchange(cfg serverConfig) sasl.Exchange {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -62,12 +64,12 @@ func NewGSSAPI(cfg KerberosConfig) Exchange {
 	return s
 }
 
-// Next implements Exchange.
-func (s *gssapiServer) Next(message []byte) (response []byte, identity *Identity, err error) {
+// Next implements sasl.Exchange.
+func (s *gssapiServer) Next(message []byte) (response []byte, identity *sasl.Identity, err error) {
 	defer func() {
 		// The Kerberos library panics on some truncated messages.
 		if wrong := recover(); wrong != nil {
-			response, identity, err = nil, nil, refuse("the message cannot be read: %v", wrong)
+			response, identity, err = nil, nil, sasl.Refuse("the message cannot be read: %v", wrong)
 		}
 	}()
 	return s.next(message)
@@ -80,16 +82,16 @@ var (
 )
 
 // accept processes the client's ticket and authenticator.
-func (s *gssapiServer) accept(message []byte) ([]byte, *Identity, error) {
+func (s *gssapiServer) accept(message []byte) ([]byte, *sasl.Identity, error) {
 	var token asn1.RawValue
 	rest, err := asn1.Unmarshal(message, &token)
 	body, isRequest := bytes.CutPrefix(token.Bytes, apReqStart)
 	if err != nil || len(rest) > 0 || token.Class != asn1.ClassApplication || token.Tag != 0 || !isRequest {
-		return nil, nil, refuse("the first message is not a Kerberos AP-REQ")
+		return nil, nil, sasl.Refuse("the first message is not a Kerberos AP-REQ")
 	}
 	var req messages.APReq
 	if err := req.Unmarshal(body); err != nil {
-		return nil, nil, refuse("the first message cannot be read: %v", err)
+		return nil, nil, sasl.Refuse("the first message cannot be read: %v", err)
 	}
 	if err := s.verify(&req); err != nil {
 		return nil, nil, err
@@ -99,13 +101,13 @@ func (s *gssapiServer) accept(message []byte) ([]byte, *Identity, error) {
 		s.key = a.SubKey
 	}
 	if !slices.Contains(aesTypes, s.key.KeyType) {
-		return nil, nil, refuse("the session of %s has a key of type %d: only AES is supported", s.principal, s.key.KeyType)
+		return nil, nil, sasl.Refuse("the session of %s has a key of type %d: only AES is supported", s.principal, s.key.KeyType)
 	}
 	s.sequence = a.SeqNumber
 	// The checksum holds the length of the channel binding, the binding, and the flags: 4, 16 and 4
 	// bytes, little-endian.
 	if a.Cksum.CksumType != chksumtype.GSSAPI || len(a.Cksum.Checksum) < 24 {
-		return nil, nil, refuse("the authenticator of %s has no GSSAPI flags", s.principal)
+		return nil, nil, sasl.Refuse("the authenticator of %s has no GSSAPI flags", s.principal)
 	}
 	if a.Cksum.Checksum[20]&gssapi.ContextFlagMutual == 0 {
 		return s.offer(nil)
@@ -120,13 +122,13 @@ func (s *gssapiServer) accept(message []byte) ([]byte, *Identity, error) {
 func (s *gssapiServer) verify(req *messages.APReq) error {
 	ticket, now := &req.Ticket, s.cfg.Now()
 	if ticket.Realm != s.cfg.Keytab.realm || !ticket.SName.Equal(s.cfg.Keytab.name) {
-		return refuse("the ticket is for %s@%s, not for %s", ticket.SName.PrincipalNameString(), ticket.Realm, s.cfg.Keytab.Principal())
+		return sasl.Refuse("the ticket is for %s@%s, not for %s", ticket.SName.PrincipalNameString(), ticket.Realm, s.cfg.Keytab.Principal())
 	}
 	if err := s.cfg.Keytab.decrypt(ticket); err != nil {
 		return err
 	}
 	if err := req.DecryptAuthenticator(ticket.DecryptedEncPart.Key); err != nil {
-		return refuse("%v", err)
+		return sasl.Refuse("%v", err)
 	}
 	t, a := &ticket.DecryptedEncPart, &req.Authenticator
 	s.expires = t.EndTime.Add(clockSkew)
@@ -134,21 +136,21 @@ func (s *gssapiServer) verify(req *messages.APReq) error {
 	made := a.CTime.Add(time.Duration(a.Cusec) * time.Microsecond)
 	switch {
 	case !a.CName.Equal(t.CName) || a.CRealm != t.CRealm:
-		return refuse("%s presented the ticket of %s", a.CName.PrincipalNameString()+"@"+a.CRealm, s.principal)
+		return sasl.Refuse("%s presented the ticket of %s", a.CName.PrincipalNameString()+"@"+a.CRealm, s.principal)
 	case t.StartTime.Sub(now) > clockSkew || types.IsFlagSet(&t.Flags, flags.Invalid):
-		return refuse("the ticket of %s is not valid yet", s.principal)
+		return sasl.Refuse("the ticket of %s is not valid yet", s.principal)
 	case now.Sub(t.EndTime) > clockSkew:
-		return refuse("the ticket of %s has expired", s.principal)
+		return sasl.Refuse("the ticket of %s has expired", s.principal)
 	case made.Sub(now).Abs() > clockSkew:
-		return refuse("the clock of %s differs from the broker's clock by %v", s.principal, made.Sub(now).Abs().Round(time.Second))
+		return sasl.Refuse("the clock of %s differs from the broker's clock by %v", s.principal, made.Sub(now).Abs().Round(time.Second))
 	case !s.cfg.Replays.add(req.EncryptedAuthenticator.Cipher, now):
-		return refuse("the authenticator of %s was already used: possible replay attack", s.principal)
+		return sasl.Refuse("the authenticator of %s was already used: possible replay attack", s.principal)
 	}
 	var err error
 	if s.user, err = s.cfg.Rules.User(t.CName.NameString, t.CRealm); err != nil && s.cfg.NoRealm != nil {
-		return fmt.Errorf("%w: %w", ErrUndecided, s.cfg.NoRealm)
+		return fmt.Errorf("%w: %w", sasl.ErrUndecided, s.cfg.NoRealm)
 	} else if err != nil {
-		return refuse("%v", err)
+		return sasl.Refuse("%v", err)
 	}
 	return nil
 }
@@ -194,9 +196,9 @@ const noLayer = 1
 
 // offer sends the supported security layers and the maximum message size, which is unused without a
 // layer.
-func (s *gssapiServer) offer(message []byte) ([]byte, *Identity, error) {
+func (s *gssapiServer) offer(message []byte) ([]byte, *sasl.Identity, error) {
 	if len(message) > 0 {
-		return nil, nil, refuse("%s sent data where an empty message was expected", s.principal)
+		return nil, nil, sasl.Refuse("%s sent data where an empty message was expected", s.principal)
 	}
 	s.next = s.choose
 	t := gssapi.WrapToken{Flags: fromAcceptor, SndSeqNum: uint64(s.sequence), Payload: []byte{noLayer, 0, 0, 0}}
@@ -209,18 +211,18 @@ func (s *gssapiServer) offer(message []byte) ([]byte, *Identity, error) {
 }
 
 // choose processes the security layer and the authorization id that the client requests.
-func (s *gssapiServer) choose(message []byte) ([]byte, *Identity, error) {
+func (s *gssapiServer) choose(message []byte) ([]byte, *sasl.Identity, error) {
 	choice, err := unwrap(message, s.key)
 	switch {
 	case err != nil:
-		return nil, nil, refuse("the last message of %s is invalid: %v", s.principal, err)
+		return nil, nil, sasl.Refuse("the last message of %s is invalid: %v", s.principal, err)
 	case len(choice) < 4 || choice[0] != noLayer:
-		return nil, nil, refuse("%s requested a Kerberos security layer, which is not supported: use SASL_SSL", s.principal)
+		return nil, nil, sasl.Refuse("%s requested a Kerberos security layer, which is not supported: use SASL_SSL", s.principal)
 	}
 	if wanted := string(choice[4:]); wanted != "" && wanted != s.principal && wanted != s.user {
-		return nil, nil, refuse("%s requested the different authorization id %q", s.principal, wanted)
+		return nil, nil, sasl.Refuse("%s requested the different authorization id %q", s.principal, wanted)
 	}
-	return nil, &Identity{User: s.user, Expires: s.expires}, nil
+	return nil, &sasl.Identity{User: s.user, Expires: s.expires}, nil
 }
 
 // Flags of a wrapped message (RFC 4121, section 4.2.2).

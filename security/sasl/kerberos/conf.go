@@ -1,4 +1,4 @@
-package sasl
+package kerberos
 
 import (
 	"cmp"
@@ -32,9 +32,9 @@ var includedName = lazy.Regexp(`^([-\w]+|[^.].*\.conf)$`)
 // maxConfFiles ends a loop of includes.
 const maxConfFiles = 256
 
-// DefaultRealm returns the default_realm of krb5.conf, or "" if there is none. conf is the path of that file; if it is "",
+// defaultRealm returns the default_realm of krb5.conf, or "" if there is none. conf is the path of that file; if it is "",
 // KRB5_CONFIG or /etc/krb5.conf is used. The error lists what could not be read, which need not concern the realm.
-func DefaultRealm(conf string) (string, error) {
+func defaultRealm(conf string) (string, error) {
 	c, err := readKrb5Conf(conf)
 	return c.LibDefaults.DefaultRealm, err
 }

@@ -1,4 +1,4 @@
-package sasl
+package kerberos
 
 import (
 	"cmp"
@@ -22,31 +22,28 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/kerberos"
 
 	"kserver/internal/clock"
+	"kserver/security/sasl"
 )
 
-// newTicketClient makes the client's side of GSSAPI. A keytab takes precedence over the ticket cache, because it does not expire.
-func newTicketClient(j JAAS, service, conf string) (Client, error) {
-	service = cmp.Or(service, j.Options["serviceName"])
-	switch {
-	case !j.hasKeytab() && !strings.EqualFold(j.Options["useTicketCache"], "true"):
-		return nil, errors.New("keyTab and principal are required for GSSAPI, or else useTicketCache=true")
-	case service == "":
-		return nil, errors.New("sasl.kerberos.service.name is required for GSSAPI")
-	case !j.hasKeytab():
-		return kerberos.Kerberos(func(context.Context) (kerberos.Auth, error) {
-			c, err := fromTicketCache(j.Options["ticketCache"], j.Options["principal"], conf)
-			return kerberos.Auth{Client: c, Service: service}, err
-		}), nil
+// Client returns a client that logs in as a sasl.KerberosLogin describes. It returns any other client as it is.
+func Client(c sasl.Client) sasl.Client {
+	l, ok := c.(sasl.KerberosLogin)
+	if !ok {
+		return c
 	}
-	o := &keytabLogin{path: j.Options["keyTab"], principal: j.Options["principal"], conf: conf}
+	if l.Keytab == "" {
+		return kerberos.Kerberos(func(context.Context) (kerberos.Auth, error) {
+			c, err := fromTicketCache(l.TicketCache, l.Principal, l.Conf)
+			return kerberos.Auth{Client: c, Service: l.Service}, err
+		})
+	}
+	o := &keytabLogin{path: l.Keytab, principal: l.Principal, conf: l.Conf}
 	o.Client = kerberos.Kerberos(func(context.Context) (kerberos.Auth, error) {
 		c, err := o.loggedIn()
-		return kerberos.Auth{Client: c, Service: service, PersistAfterAuth: true}, err
+		return kerberos.Auth{Client: c, Service: l.Service, PersistAfterAuth: true}, err
 	})
-	return o, nil
+	return o
 }
-
-func (j JAAS) hasKeytab() bool { return j.Options["keyTab"] != "" && j.Options["principal"] != "" }
 
 // confFor reads krb5.conf for a client. What cannot be read is an error only if the realm is left without a KDC.
 func confFor(path, realm string) (*config.Config, error) {
@@ -89,7 +86,7 @@ func fromTicketCache(name, principal, conf string) (c *client.Client, err error)
 // keytabLogin obtains tickets with a keytab. It opens the file at the first login, and logs in again
 // when the file changes.
 type keytabLogin struct {
-	Client
+	sasl.Client
 	path, principal string
 	conf            string // the path of krb5.conf, "" for the default
 
@@ -114,7 +111,7 @@ func (o *keytabLogin) current() (*client.Client, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.keytab == nil {
-		k, err := OpenKeytab(o.path, o.principal, o.conf)
+		k, err := openKeytab(o.path, o.principal, o.conf)
 		if err != nil {
 			return nil, err
 		}
@@ -136,7 +133,7 @@ func (o *keytabLogin) current() (*client.Client, error) {
 	return o.client, nil
 }
 
-// Release implements Renewer. It discards the tickets, which the library would otherwise renew forever.
+// Release implements sasl.Renewer. It discards the tickets, which the library would otherwise renew forever.
 func (o *keytabLogin) Release() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -231,7 +228,7 @@ func anyVersion(keys *keytab.Keytab) *keytab.Keytab {
 // testInterval is the time between two tests of a keytab at the KDC. A KDC may lock an account after a few failures.
 const testInterval = 10 * time.Minute
 
-// Renew implements Renewer. The library renews the tickets, so this only tests whether a restarted node would get any.
+// Renew implements sasl.Renewer. The library renews the tickets, so this only tests whether a restarted node would get any.
 func (o *keytabLogin) Renew(ctx context.Context) error {
 	c, err := o.current()
 	if err != nil {
