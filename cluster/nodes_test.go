@@ -58,11 +58,14 @@ func startNodes(t *testing.T, n int, settings ...string) []*Broker {
 func startNodesOn(t *testing.T, disks []vfs.FS, settings ...string) []*Broker {
 	t.Helper()
 	n := len(disks)
-	voters := newLayout(t, testkit.AllCombined(n)...).Voters() // the nodes derive their roles and controller listeners from it
+	layout := newLayout(t, testkit.AllCombined(n)...)
 	nodes := make([]*Broker, n)
 	var starting sync.WaitGroup
 	for i := range nodes {
-		own := []string{"node.id", "%d", "controller.quorum.voters", voters, "num.network.threads", "1"}
+		// A node derives its roles and its controller listener from the voters. It keeps its address over a restart: otherwise a
+		// client could be left with only old addresses.
+		own := []string{"node.id", "%d", "controller.quorum.voters", layout.Voters(), "num.network.threads", "1",
+			"listeners", "PLAINTEXT://" + layout.Nodes[i].BrokerAddress}
 		cfg := configure(t, Config{FS: disks[i]}, withID(i+1, append(own, settings...))...)
 		starting.Go(func() {
 			var err error
