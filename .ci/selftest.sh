@@ -37,7 +37,7 @@ change schema/schema.go 'package schema'
 change schema/schema_test.go 'package schema; const page = "../docs/schema.md"'
 commit
 
-always='test interop differential upgrade failover'
+always='test e2e interop differential upgrade failover'
 everything="$always migration link tiered registry javascript sweeps simulation planted race helm !fuzz"
 basic="$always race race-core simulation planted javascript !sweeps !migration !link !tiered !helm !fuzz"
 expect 0 "$basic"

@@ -3,9 +3,10 @@
 #
 # Each set of build flags compiles the packages again, so a new step should use one of these:
 #
-#   shipped   static and without paths, so all clones and earlier releases share its packages; .ci/run makes it the default
-#   checked   shipped, with assertions and planted bugs (checked_test); only the packages above those are compiled again
+#   plain     Go's defaults, as in README.md
+#   checked   plain, with assertions and planted bugs (checked_test); only the packages above those are compiled again
 #   race      checked, with the race detector (race_test)
+#   shipped   static and without paths, as a release; only for the steps that need an image or a package (ship)
 
 staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
 mypy=(mypy==1.18.2 mypy_extensions==1.2.0 pathspec==1.1.1)
@@ -46,7 +47,7 @@ in_module() (
 # go_test is "go test" with its usual output. It also records the time of each test for the summary.
 go_test() { go test -json "$@" | python3 "$root/.ci/test_output.py" "$step" "$work/test-times"; }
 
-checked=(-tags invariants -vet=off -timeout 30m) # the step vet has vetted the tests
+checked=(-tags invariants,e2e -vet=off -timeout 30m) # the step vet has vetted the tests
 
 checked_test() { go_test "${checked[@]}" "$@"; }
 
@@ -66,10 +67,16 @@ affected_among() { [ -z "$affected" ] || go list $affected | grep -E "$@" || tru
 race_packages() { [ $# = 0 ] || race_test -skip "^Test(Planted.*|$long_tests)\$" "$@"; }
 
 # ship FILE builds kserver as a release does: one static file without symbols.
-ship() { go build -ldflags '-s -w' -o "$1" ./cmd/kserver; }
+ship() {
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o "$1" ./cmd/kserver
+	# An ELF file that names an interpreter is not static.
+	if command -v readelf >/dev/null; then
+		! readelf -l "$1" | grep -q INTERP || { echo "the binary is not static"; return 1; }
+	fi
+}
 
 # lint PACKAGE... runs staticcheck, which spends much of its time collecting garbage by default.
-lint() { GOGC=400 go run "$staticcheck" "$@"; }
+lint() { GOGC=400 go run "$staticcheck" -tags e2e "$@"; }
 
 need_binary() { [ -x "$work/kserver" ] || step_binary; }
 
@@ -168,21 +175,19 @@ step_python() {
 step_build() { go build ./...; }
 
 step_binary() {
-	ship "$work/kserver"
-	local size
+	go build -ldflags '-s -w' -o "$work/kserver" ./cmd/kserver
+	local size cgo
 	size=$(stat -c %s "$work/kserver")
 	echo "kserver is $size bytes"
 	[ "$size" -lt "$largest_binary" ] || { echo "more than $largest_binary bytes"; return 1; }
-	# An ELF file that names an interpreter is not static.
-	if command -v readelf >/dev/null; then
-		! readelf -l "$work/kserver" | grep -q INTERP || { echo "the binary is not static"; return 1; }
-	fi
+	cgo=$(CGO_ENABLED=1 go list -deps -f '{{if and .CgoFiles (not .Standard)}}{{.ImportPath}}{{end}}' ./cmd/...)
+	[ -z "$cgo" ] || { echo "a release is static, but these packages use cgo: $cgo"; return 1; }
 	"$work/kserver" version
 	"$work/kserver" --print-config >"$work/printed.properties"
 	"$work/kserver" --config "$work/printed.properties" --print-config >/dev/null
 }
 
-# The shipped program starts without configuration, responds on its port, and shuts down cleanly.
+# The program starts without configuration, responds on its port, and shuts down cleanly.
 step_smoke() {
 	need_binary
 	local pid port
@@ -210,16 +215,21 @@ step_smoke() {
 	[ -e "$work/data/.kafka_cleanshutdown" ] || { echo "the data directory is not marked clean"; ls -la "$work/data"; return 1; }
 }
 
-# The test command of README.md, without the checks that the step vet makes. Only the manual's examples with Kafka's tools may be
-# skipped: interop-rest runs those.
-step_test() {
+# The first test command of README.md, without the checks that the step vet makes.
+step_test() { go_test -tags= -vet=off -timeout 20m ./...; }
+
+# What the tag e2e adds to the step test. Only the manual's examples with Kafka's tools may be skipped: interop-rest runs those.
+step_e2e() {
 	need_commands curl:curl jq:jq kcat:kcat openssl:openssl
-	REQUIRED_TOOLS='curl|jq|kcat|openssl' go_test -vet=off -timeout 20m ./...
+	local tagged names
+	tagged=$(files '*_test.go' | xargs grep -l '^//go:build e2e')
+	names=$(sed -nE 's/^func ((Test|Fuzz|Example)\w*)\(.*/\1/p' $tagged | sort -u | paste -sd '|')
+	REQUIRED_TOOLS='curl|jq|kcat|openssl' go_test -vet=off -timeout 20m -run "^($names)\$" $(dirname $tagged | sort -u | sed 's#^#./#')
 }
 
 step_differential() { differential io_uring; }
 
-# Real clients against the shipped program.
+# Real clients against the program.
 step_interop() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part clients
@@ -346,9 +356,9 @@ step_console() {
 # The Helm chart against a real Kubernetes control plane, with each pod run as a kserver process.
 step_helm() {
 	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
-	need_binary
+	ship "$work/kserver-helm"
 	micromamba create -y -q -p "$work/kubernetes" -c conda-forge "$helm" kubernetes-server=1.34.3 etcd=3.4.16
-	go_test -count=1 -timeout 30m ./internal/checks/chart -tools "$work/kubernetes/bin" -kserver "$work/kserver"
+	go_test -count=1 -timeout 30m ./internal/checks/chart -tools "$work/kubernetes/bin" -kserver "$work/kserver-helm"
 }
 
 # Both images under Docker: Testcontainers in four languages, health checks, and the compose file of the manual.
@@ -390,7 +400,7 @@ step_race-rest() {
 	return $status
 }
 
-# The sweeps that read logs, in the shipped build, which reuses ranges. Then all cases of the tests that
+# The sweeps that read logs, in the plain build, which reuses ranges. Then all cases of the tests that
 # catch the planted bugs, which must find nothing without one.
 step_sweeps-rest() {
 	export FULL_SWEEPS=1
@@ -505,7 +515,7 @@ step_hostile() {
 	done
 }
 
-# A server with the second io_uring back-end responds like the shipped one.
+# A server with the second io_uring back-end responds like the usual one.
 step_giouring-rest() {
 	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
 	unset KSERVER_ENDPOINT
@@ -533,7 +543,7 @@ step_pods() {
 	read -r last _ < <(tail -n 1 release/releases.txt)
 	lack=$(.ci/pods.sh check) || { echo "skipped: $lack"; return 0; }
 	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
-	need_binary
+	ship "$work/kserver-pods"
 	need_commands containerd:containerd runc:runc /usr/lib/cni/bridge:containernetworking-plugins etcd:etcd-server iptables:iptables \
 		conntrack:conntrack ip:iproute2 openssl:openssl pgrep:procps
 	micromamba create -y -q -p "$work/node" -c conda-forge kubernetes-{server,node,client}=1.34.3 "$helm" coredns=1.8.4
@@ -543,7 +553,7 @@ step_pods() {
 	export PODS_DIR=$work/pods
 	trap '.ci/pods.sh down' EXIT
 	.ci/pods.sh up "$work/node/bin"
-	.ci/pods.sh image test "$work/kserver"
+	.ci/pods.sh image test "$work/kserver-pods"
 	.ci/pods.sh image last "$work/last/kserver" "$work/last"
 	go test -count=1 -v -timeout 60m -exec "$root/.ci/pods.sh run" ./internal/checks/chart -run '^TestPods' -tools "$work/node/bin" \
 		-last-chart "$work/last/release/chart"

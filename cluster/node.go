@@ -144,8 +144,11 @@ func (n *Node) Leave(done func()) { n.control.Leave(done) }
 func (n *Node) Close() error { return n.closeScope(n.env.Scope, n.logger, n.closeComponents()) }
 
 // closeScope waits for the work that the components have canceled, and returns err, the result of closing them. It is the last step,
-// so that a store or provider that hangs cannot keep the logs from closing cleanly. n may be nil.
+// so that a store or provider that hangs cannot keep the logs from closing cleanly. n and scope may be nil.
 func (n *Node) closeScope(scope *lifetime.Scope, logger *slog.Logger, err error) error {
+	if scope == nil {
+		return err
+	}
 	if hung := n.awaitStop(scope.Close); hung != nil {
 		logger.Warn("stopping without waiting for background work that hangs", "err", hung)
 	} else if err == nil { // otherwise a thread may be left behind with a hung disk

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cluster
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/handlers"
-	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
 	"kserver/engine/vfs"
@@ -18,9 +19,6 @@ import (
 	"kserver/internal/testkit/slowtest"
 	"kserver/protocol"
 )
-
-// image returns the published metadata.
-func (n *Node) image() *metadata.MetadataImage { return n.control.Image() }
 
 func anonymous(a handlers.Audience) *handlers.Client {
 	return &handlers.Client{From: a, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Listener: "PLAINTEXT", Principal: protocol.Anonymous}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cluster
 
 import (
@@ -57,7 +59,8 @@ const (
 // Each round is a subtest that depends only on its number and -protocolfuzz.seed, and on the order in which
 // goroutines run. To repeat one:
 //
-//	go test ./cluster -run 'TestProtocolFuzzing/generated/^17$' -protocolfuzz.requests 200000 -protocolfuzz.seed 1 -protocolfuzz.trace
+//	go test -tags e2e ./cluster -run 'TestProtocolFuzzing/generated/^17$' \
+//		-protocolfuzz.requests 200000 -protocolfuzz.seed 1 -protocolfuzz.trace
 func generateRequests(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and collecting it would take much of the time
 	accepted := map[int16]int{}

@@ -36,7 +36,7 @@ func TestToolExamplesOfDocumentation(t *testing.T) {
 	command := kcat.Command()
 	write("kcat", fmt.Sprintf("%s exec '%s'", command.Env[len(command.Env)-1], command.Path))
 
-	cmd := exec.Command("go", "test", "-count=1", "./internal/checks/manual", "-run", "^TestExamples$")
+	cmd := exec.Command("go", "test", "-tags=e2e", "-count=1", "./internal/checks/manual", "-run", "^TestExamples$")
 	cmd.Dir = filepath.Dir(filepath.Dir(tools.SourceDir()))
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "REQUIRED_TOOLS=.*")
 	if out, err := cmd.CombinedOutput(); err != nil {

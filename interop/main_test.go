@@ -192,10 +192,10 @@ func locateJava() error {
 }
 
 // buildKserver builds the kserver of a source tree into dir.
-func buildKserver(source, dir string, env ...string) (binary string, err error) {
+func buildKserver(source, dir string) (binary string, err error) {
 	binary = filepath.Join(dir, "kserver")
 	build := exec.Command("go", "build", "-o", binary, "./cmd/kserver")
-	build.Dir, build.Env = source, append(os.Environ(), env...)
+	build.Dir = source
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build kserver: %w\n%s", err, out)
 	}

@@ -115,8 +115,8 @@ func TestRecordAndReplay(t *testing.T) {
 func buildKbench(t *testing.T) string {
 	t.Helper()
 	kbench := filepath.Join(t.TempDir(), "kbench")
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", kbench, "./cmd/kbench")
-	build.Dir, build.Env = "..", append(os.Environ(), "CGO_ENABLED=0")
+	build := exec.CommandContext(t.Context(), "go", "build", "-o", kbench, "./cmd/kbench")
+	build.Dir = ".."
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build kbench: %v\n%s", err, out)
 	}

@@ -24,7 +24,7 @@ func buildLastRelease(t *testing.T) string {
 			t.Fatalf("the source of %s (a shallow clone does not have it): %v: %s", commit, err, out)
 		}
 	}
-	binary, err := buildKserver(dir, dir, "GOFLAGS=-trimpath", "CGO_ENABLED=0") // shares compiled packages with the shipped program
+	binary, err := buildKserver(dir, dir)
 	if err != nil {
 		t.Fatal(err)
 	}

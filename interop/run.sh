@@ -73,7 +73,7 @@ echo "building" >&2
 case $server in
 kserver)
 	if [ -z "${KSERVER_BINARY:-}" ]; then
-		(cd "$here/.." && CGO_ENABLED=0 go build -trimpath -o "$work/kserver" ./cmd/kserver)
+		(cd "$here/.." && go build -o "$work/kserver" ./cmd/kserver)
 		KSERVER_BINARY=$work/kserver
 	fi
 	export KSERVER_BINARY

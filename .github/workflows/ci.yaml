@@ -23,6 +23,7 @@ jobs:
           go-version-file: go.mod
       - run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends kcat
       - run: go test ./...
+      - run: go test -tags e2e -timeout 30m ./...
         env:
           REQUIRED_TOOLS: curl|jq|kcat|openssl # of the manual's examples
       - name: .ci/run quick

@@ -20,7 +20,7 @@ var programs = map[string]string{}
 func built(t testing.TB, pkg string, command ...string) string {
 	if programs[pkg] == "" {
 		file := filepath.Join(t.TempDir(), filepath.Base(pkg))
-		args := slices.Concat(command, []string{"-trimpath", "-ldflags=-s -w", "-o", file, pkg})
+		args := slices.Concat(command, []string{"-ldflags=-s -w", "-o", file, pkg})
 		if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main
 
 import (
@@ -24,17 +26,6 @@ import (
 	"kserver/internal/testkit/testport"
 	"kserver/protocol/operations"
 )
-
-// contains runs a command line, and checks its exit code and that its output has every text.
-func (u user) contains(code int, line string, texts ...string) {
-	u.t.Helper()
-	stdout, stderr := u.run(code, strings.Fields(line)...)
-	for _, text := range texts {
-		if got := strings.Join(strings.Fields(stdout+stderr), " "); !strings.Contains(got, text) {
-			u.t.Errorf("kserver %s does not say %q:\n%s%s", line, text, stdout, stderr)
-		}
-	}
-}
 
 func expectHTTP(t *testing.T, url string, code int, text string) {
 	t.Helper()

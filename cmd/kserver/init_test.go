@@ -1,6 +1,6 @@
-// The race detector changes what is allocated: it makes pools drop their items.
+//go:build e2e && !race
 
-//go:build !race
+// The race detector changes what is allocated: it makes pools drop their items.
 
 package main
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main
 
 import (
@@ -135,8 +137,6 @@ func (u user) says(want string, args ...string) {
 		u.t.Errorf("kserver %s: %q, want %q", strings.Join(args, " "), stdout+stderr, want)
 	}
 }
-
-func words(line string) []string { return strings.Fields(line) }
 
 func TestReassignAndElect(t *testing.T) {
 	t.Parallel()

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main
 
 import (
@@ -110,7 +112,7 @@ func (u *bucketUser) checkFrozenLink() {
 
 // TestFreezeRelease makes the archives of a release:
 //
-//	FREEZE_RELEASE=0.10.0=/path/to/kserver go test ./cmd/kserver -run TestFreezeRelease
+//	FREEZE_RELEASE=0.10.0=/path/to/kserver go test -tags e2e ./cmd/kserver -run TestFreezeRelease
 func TestFreezeRelease(t *testing.T) {
 	version, binary, ok := strings.Cut(os.Getenv("FREEZE_RELEASE"), "=")
 	if !ok {

@@ -1,8 +1,9 @@
+//go:build e2e
+
 package main
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 
@@ -11,17 +12,6 @@ import (
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/testport"
 )
-
-// listen opens a port and never accepts. Connections succeed but get no response, as with a process that hangs.
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	return l
-}
 
 // Commands do their work while a broker that they do not need is in the metadata and cannot be reached.
 func TestCommandsWithAnUnreachableBroker(t *testing.T) {

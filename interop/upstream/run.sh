@@ -57,7 +57,7 @@ select_jobs() {
 build() {
 	if [ $oracle = false ] && [ -z "$kserver" ]; then
 		kserver=$build/kserver
-		(cd "$here/../.." && CGO_ENABLED=0 go build -trimpath -o "$kserver" ./cmd/kserver)
+		(cd "$here/../.." && go build -o "$kserver" ./cmd/kserver)
 	fi
 	(cd "$here" && go build -o "$build/verdict" ./verdict)
 	mvn -q -B -f "$here/pom.xml" dependency:build-classpath -Dmdep.outputFile="$build/jars" </dev/null >"$build/maven.log" 2>&1 ||

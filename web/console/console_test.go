@@ -6,10 +6,8 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -53,16 +51,6 @@ func startBroker(t *testing.T, settings ...string) (_ *cluster.Broker, _ *config
 	}
 	_, stop = testkit.Serve(t, broker)
 	return broker, cfg, stop
-}
-
-// addressOf returns the address of a broker's listener.
-func addressOf(broker *cluster.Broker, listener string) string {
-	for _, l := range broker.Listening() {
-		if address, ok := strings.CutPrefix(l, listener+"://"); ok {
-			return address
-		}
-	}
-	return ""
 }
 
 // brokerNode implements Node.
@@ -118,18 +106,6 @@ func (b *browser) admin() *kadm.Client {
 func (b *browser) get(status int, path string) string {
 	b.t.Helper()
 	return b.read(status, path, func(at string) (*http.Response, error) { return b.client.Get(at) })
-}
-
-// await reloads a page until it has all of these texts, as cached data requires.
-func (b *browser) await(path string, texts ...string) string {
-	b.t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		page := b.get(http.StatusOK, path)
-		if time.Now().After(end) || !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(page, text) }) {
-			shows(b.t, page, texts...)
-			return page
-		}
-	}
 }
 
 // post submits a form and follows the redirect. The final page must have this status.

@@ -1,14 +1,10 @@
 package console
 
 import (
-	"net/http"
 	"net/url"
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"kserver/client"
 	"kserver/protocol/operations"
 )
 
@@ -25,30 +21,5 @@ func TestLinksPage(t *testing.T) {
 		"&lt;g&gt;</code>: it is active here", "1,200", "1 stopped", "3 unverified", "&lt;why&gt;")
 	if strings.Index(page, "name=truncated") > strings.Index(page, "name=fine") {
 		t.Error("the mirror with a problem is not the first")
-	}
-}
-
-func TestPagesShowALink(t *testing.T) {
-	t.Parallel()
-	source, b := open(t), open(t)
-	if _, err := source.admin().CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
-	shows(t, b.get(http.StatusOK, "/links"), "There is no link.")
-	cl, err := kgo.NewClient(append(client.PrivateAPIs(), kgo.SeedBrokers(b.address))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	settings := &operations.LinkSettings{Source: []string{source.address}, Topics: []string{"orders"}}
-	create := operations.AlterLink{Action: operations.LinkCreate, Name: "prod", Settings: settings}
-	if _, err := client.AlterLink(t.Context(), cl, create); err != nil {
-		t.Fatal(err)
-	}
-	b.await("/links", "<h2>prod</h2>", `href="/topic?name=orders"`)
-	for _, path := range []string{"/", "/topic?name=orders"} {
-		if b.await(path, `href="/links`); strings.Contains(source.get(http.StatusOK, path), `href="/links`) {
-			t.Errorf("%s mentions links in a cluster without any", path)
-		}
 	}
 }

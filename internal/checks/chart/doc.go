@@ -1,7 +1,7 @@
 // Package chart contains only tests, of the Helm chart in release/chart. ".ci/run helm" installs the
 // tools and runs them. Without the flags they are skipped:
 //
-//	go test ./internal/checks/chart -tools DIRECTORY -kserver PROGRAM
+//	go test -tags e2e ./internal/checks/chart -tools DIRECTORY -kserver PROGRAM
 //
 // DIRECTORY holds helm, etcd, kube-apiserver and kube-controller-manager. These are real, so Helm's
 // hooks and the controllers of StatefulSets and Jobs decide which pods exist, and when.

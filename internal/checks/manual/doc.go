@@ -1,8 +1,10 @@
 // Package manual contains only tests. They check that README.md and the pages in docs are correct.
 //
-//	go test ./internal/checks/manual                            everything; an example whose tool is not installed is skipped
-//	go test ./internal/checks/manual -run TestExamples/README   the examples of one page
-//	REQUIRED_TOOLS='curl|kcat' go test ./internal/checks/manual fail if one of these tools is missing; .ci/run does this
+//	go test ./internal/checks/manual                                      what needs no program: links, keys, metrics and figures
+//	go test -tags e2e ./internal/checks/manual                            everything
+//	go test -tags e2e ./internal/checks/manual -run TestExamples/README   the examples of one page
+//
+// An example whose tool is not installed is skipped. With REQUIRED_TOOLS='curl|kcat', as in .ci/run, it fails for these tools.
 //
 // # What is checked
 //

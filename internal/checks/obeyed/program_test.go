@@ -1,3 +1,5 @@
+//go:build e2e
+
 package obeyed
 
 import (
@@ -77,7 +79,7 @@ func testsBehaviour(importPath, file string) bool {
 
 func load() (*program, error) {
 	// The clients that tests use are dependencies of the program too. Other imports of tests stay unresolved.
-	cmd := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,TestGoFiles,XTestGoFiles",
+	cmd := exec.Command("go", "list", "-tags=e2e", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,TestGoFiles,XTestGoFiles",
 		"./cmd/kserver", "testing", logtest)
 	cmd.Dir, cmd.Stderr = root, os.Stderr
 	out, err := cmd.Output()
