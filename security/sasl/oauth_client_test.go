@@ -157,7 +157,7 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // For ten minutes, a node tries to log in twice a second, and each token is refused.
 func TestRequestsToTheProviderBackOff(t *testing.T) {
-	defer func() { http.DefaultClient.Transport = nil }()
+	defer func(usual http.RoundTripper) { http.DefaultTransport = usual }(http.DefaultTransport)
 	for _, c := range []struct {
 		keys        bool
 		status      int
@@ -169,7 +169,7 @@ func TestRequestsToTheProviderBackOff(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var requests atomic.Int32
-			http.DefaultClient.Transport = handlerTransport(func(w http.ResponseWriter, _ *http.Request) {
+			http.DefaultTransport = handlerTransport(func(w http.ResponseWriter, _ *http.Request) {
 				requests.Add(1)
 				w.Header().Set("Retry-After", c.retryAfter)
 				w.WriteHeader(c.status)

@@ -43,26 +43,33 @@ func CheckProviderTLS(cfg *certificates.Config) error {
 }
 
 // providerClient returns the HTTP client for requests to an identity provider. If cfg is nil, the
-// client trusts the system's CAs. It keeps no idle connection, which would outlive the node.
+// client trusts the system's CAs.
 func providerClient(cfg *certificates.Config) *http.Client {
-	if cfg == nil {
-		return &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
-	}
 	return &http.Client{Transport: providerTransport{cfg}}
 }
 
 // providerTransport reloads the key store and trust store for each request, so renewed files take
-// effect without a restart. The cost is small because requests are rare.
+// effect without a restart. It keeps no connection, which would outlive the node. The cost is small because requests are rare.
 type providerTransport struct{ cfg *certificates.Config }
 
 func (p providerTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	store, err := certificates.Open(p.cfg, certificates.Options{})
-	if err != nil {
-		if req.Body != nil {
-			_ = req.Body.Close()
+	transport := http.DefaultTransport
+	if p.cfg != nil {
+		store, err := certificates.Open(p.cfg, certificates.Options{})
+		if err != nil {
+			if req.Body != nil {
+				_ = req.Body.Close()
+			}
+			return nil, optionError(err)
 		}
-		return nil, optionError(err)
+		transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: store.Client(req.URL.Hostname())}
 	}
-	once := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: store.Client(req.URL.Hostname()), DisableKeepAlives: true}
-	return once.RoundTrip(req)
+	once := req.Clone(req.Context())
+	once.Close = true
+	resp, err := transport.RoundTrip(once)
+	if err != nil {
+		// A dial and its TLS handshake do not end with their request. This cancels those that were abandoned.
+		(&http.Client{Transport: transport}).CloseIdleConnections()
+	}
+	return resp, err
 }

@@ -1,15 +1,21 @@
 package sasl
 
 import (
+	"context"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
+	"kserver/security/certificates"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -44,5 +50,37 @@ func TestProviderWithPrivateCA(t *testing.T) {
 		if _, err := keys.read(t.Context()); strings.Contains(err.Error(), "unknown authority") == works {
 			t.Errorf("trusted %t: reading keys: %v", works, err)
 		}
+	}
+}
+
+// The provider accepts the connection, and never completes the TLS handshake.
+func TestAbandonedRequestLeavesNoSocket(t *testing.T) {
+	for name, cfg := range map[string]*certificates.Config{"the system's CAs": nil, "a private CA": {}} {
+		t.Run(name, func(t *testing.T) {
+			provider, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer provider.Close()
+			ctx, abandon := context.WithCancel(t.Context())
+			defer abandon()
+			from := TokenSource{URL: "https://" + provider.Addr().String(), TLS: cfg}
+			go func() { _, _, _ = from.requestToken(ctx) }()
+			conn, err := provider.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			if _, err := conn.Read(make([]byte, 1)); err != nil {
+				t.Fatal(err)
+			}
+			abandon()
+			if err := conn.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Error("the client has kept its socket")
+			}
+		})
 	}
 }
