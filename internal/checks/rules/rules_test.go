@@ -54,9 +54,15 @@ func matchesAny(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return matches(pattern, name) })
 }
 
+// listed holds the results of packages, by its arguments.
+var listed = map[[2]string][]pkg{}
+
 // packages lists the packages that match a pattern, and those of ours that they import, as built with the given tags.
 func packages(t *testing.T, tags, pattern string) []pkg {
 	t.Helper()
+	if list, ok := listed[[2]string{tags, pattern}]; ok {
+		return list
+	}
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
@@ -90,6 +96,7 @@ func packages(t *testing.T, tags, pattern string) []pkg {
 	if len(list) < 5 {
 		t.Fatalf("go list found only %d packages of ours", len(list))
 	}
+	listed[[2]string{tags, pattern}] = list
 	return list
 }
 

@@ -333,7 +333,7 @@ var composers = []string{
 var largeLibraries = map[string][]string{
 	"github.com/jcmturner/gokrb5/v8/client": {"security/sasl/kerberos", "cluster/transport"},
 	"github.com/aws/aws-sdk-go-v2/aws":      {"security/awsidentity", "engine/objstore/s3", "cluster/tier/stores"},
-	"github.com/bufbuild/protocompile": {
+	"github.com/bufbuild/protocompile/parser": {
 		"schema/protobuf", "schema/parsers", "client/records", "client/schemas", "web/console", "web/registry",
 		"cmd/kserver/internal/restore",
 	},
