@@ -268,7 +268,7 @@ func (b *Broker) leave(ctx context.Context) {
 }
 
 // Close stops everything at once, from the listeners down to the logs, which
-// are closed cleanly. When it returns, no goroutine of the node runs, unless one hangs in a system call.
+// are closed cleanly. When it returns, no goroutine of the node runs, unless one hangs in a call that cannot be canceled.
 func (b *Broker) Close() error {
 	var errs []error
 	b.unwatch()

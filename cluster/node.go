@@ -151,7 +151,8 @@ func (n *Node) closeScope(scope *lifetime.Scope, logger *slog.Logger, err error)
 	}
 	if hung := n.awaitStop(scope.Close); hung != nil {
 		logger.Warn("stopping without waiting for background work that hangs", "err", hung)
-	} else if err == nil { // otherwise a thread may be left behind with a hung disk
+	}
+	if err == nil { // otherwise a thread may be left behind with a hung disk
 		scope.Check()
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -96,8 +97,8 @@ func TestCloseAndTheStore(t *testing.T) {
 				}
 				<-store.began
 				began := time.Now()
-				if err := n.Close(); err != nil {
-					t.Error(err)
+				if left := closeAndRecover(t, n); strings.Contains(left, "bucket.WriteOwner") != c.warns {
+					t.Errorf("the check for goroutines says %q", left)
 				}
 				if took := time.Since(began); took != c.closeTakes {
 					t.Errorf("Close took %v, want %v", took, c.closeTakes)
@@ -116,6 +117,15 @@ func TestCloseAndTheStore(t *testing.T) {
 			})
 		})
 	}
+}
+
+// closeAndRecover closes a node, and returns the panic with which a test learns of a goroutine that is left.
+func closeAndRecover(t *testing.T, n *Node) (left string) {
+	defer func() { left, _ = recover().(string) }()
+	if err := n.Close(); err != nil {
+		t.Error(err)
+	}
+	return ""
 }
 
 // slowOwner is a store in which a write of the owner takes its time, even if it is canceled.

@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -21,8 +20,7 @@ import (
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
 	"kserver/engine/vfs"
-	"kserver/internal/clock"
-	"kserver/internal/serial"
+	"kserver/internal/lifetime"
 	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/security/certificates/certificatestest"
@@ -344,8 +342,7 @@ func TestRecoverCrashes(t *testing.T) {
 func idleEnvironment() Environment {
 	return Environment{
 		Peers: func(transport.Hooks) peer.Pool { return peer.New(peer.Config{}) },
-		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
-	}
+	}.in(lifetime.New())
 }
 
 // TestRecoverOnNonVoter: a controller that does not vote has the newest metadata, so the recovery runs there.

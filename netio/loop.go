@@ -89,7 +89,7 @@ func newLoop(s *Server, index int) (*Loop, error) {
 		idle: connList{which: listIdle}, stalled: connList{which: listStalled}, frames: connList{which: listFrames},
 	}
 	l.trimTimer = l.NewTimer(l.mem.trim)
-	l.attempts.takeOver = time.AfterFunc(math.MaxInt64, l.takeOver)
+	l.attempts.takeOver = time.AfterFunc(math.MaxInt64, func() { s.cfg.Scope.Go(l.takeOver) })
 	l.attempts.takeOver.Stop()
 	return l, nil
 }

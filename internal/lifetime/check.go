@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kserver/internal/clock"
 )
 
 // exitTimeout is how long Check waits for goroutines that only have to exit.
@@ -22,11 +24,12 @@ func (s *Scope) Check() {
 		return
 	}
 	deadline := time.Now().Add(exitTimeout)
+	pause := clock.Backoff{Min: time.Millisecond, Max: time.Second}
 	for left := s.stacks(); len(left) > 0; left = s.stacks() {
 		if slices.ContainsFunc(left, atWork) || time.Now().After(deadline) {
 			panic("goroutines have outlived their owner:\n" + strings.Join(left, "\n"))
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(pause.Next())
 	}
 }
 

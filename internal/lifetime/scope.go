@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// closeTimeout limits the wait of Close. All work is canceled by then, so only a system call that hangs takes this long.
+// closeTimeout limits the wait of Close. Only a call that cannot be canceled takes this long, such as one to a hung
+// file system or to a KDC.
 const closeTimeout = 5 * time.Second
 
 // Scope counts the running work of one owner. It implements clock.Clock. All methods are safe for concurrent use.

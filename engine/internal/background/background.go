@@ -29,6 +29,8 @@ type Group interface {
 type Loop interface {
 	// Go runs I/O that a turn leaves in flight.
 	Go(f func())
+	// Wait returns when the functions of Go have returned. No turn may run meanwhile.
+	Wait()
 	// Complete must be called before waiting for that I/O. If no other goroutine will do it, the caller does.
 	Complete()
 	// EventLoop returns the event loop that may work in this loop's place, given the caller's. Both may be nil. A simulation has its own.
@@ -64,6 +66,7 @@ type loop struct {
 	wake    chan struct{}
 	stopped atomic.Bool
 	running sync.WaitGroup
+	io      sync.WaitGroup // the functions of Go
 }
 
 func (l *loop) Start() {
@@ -83,7 +86,9 @@ func (l *loop) Wake() {
 	}
 }
 
-func (l *loop) Go(f func()) { go f() }
+func (l *loop) Go(f func()) { l.io.Go(f) }
+
+func (l *loop) Wait() { l.io.Wait() }
 
 func (l *loop) Complete() {}
 

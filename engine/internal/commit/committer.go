@@ -130,6 +130,7 @@ func (c *Committer) Close() error {
 	for c.Exclude()(); c.Turn(); {
 		c.Exclude()()
 	}
+	c.loop.Wait() // the goroutine that has finished the last round
 	defer c.journal.closeFiles()
 	return c.keeper.dropJournal()
 }
