@@ -106,7 +106,7 @@ build_root() {
 	[ -e "$cache/busybox" ] || { unpack busybox-static; cp "$work/busybox-static/usr/bin/busybox" "$cache/"; }
 	cp "$cache/busybox" "$work/root/bin/"
 	for package in $packages; do
-		GOARCH=arm64 CGO_ENABLED=0 go test -c -vet=off -o "$work/root/$package/test" "./$package"
+		GOARCH=arm64 CGO_ENABLED=0 go test -c -tags e2e -vet=off -o "$work/root/$package/test" "./$package"
 		[ ! -d "$package/testdata" ] || cp -r "$package/testdata" "$work/root/$package/"
 	done
 	cat >"$work/root/init" <<-INIT

@@ -15,7 +15,7 @@ actionlint=actionlint=1.7.12
 largest_binary=$((64 * 1024 * 1024))
 
 # The giouring back-end uses internals of the runtime, which the linker forbids by default.
-giouring=(-tags giouring -ldflags=-checklinkname=0)
+giouring=(-tags giouring,e2e -ldflags=-checklinkname=0)
 
 # The step race leaves out two sets of packages that are slow under the race detector. ./cluster exercises most of their code.
 # race-core runs the first set if one of them has changed. race-rest runs the second: tools, netio, and code on one goroutine.
@@ -322,7 +322,7 @@ step_planted() { idle_test -run '^TestPlanted' ./engine ./cluster/sim; }
 
 # The second io_uring back-end must agree with our encoding of every SQE, and pass the tests of netio.
 step_giouring() {
-	go vet -tags giouring ./netio/...
+	go vet -tags giouring,e2e ./netio/...
 	FULL_SWEEPS=1 go test "${giouring[@]}" -parallel 1 ./netio/... # so each test counts its descriptors
 }
 

@@ -44,7 +44,7 @@ modules=(crypto/gf128mul crypto/ghash-generic crypto/ctr crypto/gcm crypto/crypt
 for module in "${modules[@]}"; do
 	cp "$work"/packages/lib/modules/*/kernel/"$module.ko" "$root/modules/"
 done
-CGO_ENABLED=0 go test -c -trimpath -o "$root/netio.test" ./netio
+CGO_ENABLED=0 go test -c -tags e2e -o "$root/netio.test" ./netio
 cat >"$root/init" <<INIT
 #!/bin/busybox sh
 /bin/busybox --install -s /bin

@@ -170,3 +170,11 @@ func TestTopicsThatCannotBeCreated(t *testing.T) {
 	u = user{t, []string{cli.EnvBootstrap + "=" + address}}
 	u.fails(client.ExitNotFound, "the broker does not create topics automatically", "produce", "orders", "--value", "x")
 }
+
+// lines is a writer that sends each write to a channel.
+type lines chan string
+
+func (l lines) Write(p []byte) (int, error) {
+	l <- string(p)
+	return len(p), nil
+}

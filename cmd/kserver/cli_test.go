@@ -158,14 +158,6 @@ func TestProduceAndConsume(t *testing.T) {
 	u.fails(client.ExitFailed, "no such file", "produce", "t", "--file", "missing")
 }
 
-// lines is a writer that sends each write to a channel.
-type lines chan string
-
-func (l lines) Write(p []byte) (int, error) {
-	l <- string(p)
-	return len(p), nil
-}
-
 // fullDisk is a writer that always fails.
 type fullDisk struct{}
 

@@ -26,7 +26,6 @@ type browser struct {
 	console *Console
 	client  *http.Client
 	address string // of the broker
-	other   string // the address of a second broker, if there is one
 }
 
 // open starts a broker with these settings (alternating keys and values), and its console.

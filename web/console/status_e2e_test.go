@@ -14,21 +14,25 @@ import (
 	"kserver/internal/testkit"
 )
 
+// twoBrokers is a browser whose cluster has a second broker.
+type twoBrokers struct {
+	*browser
+	other string // the address of that broker
+}
+
 // openTwo starts a cluster of a voter, which has the console, and a second broker, which stop stops.
-func openTwo(t *testing.T) (b *browser, stop func()) {
+func openTwo(t *testing.T) (_ twoBrokers, stop func()) {
 	t.Helper()
 	const listeners = "PLAINTEXT://127.0.0.1:0"
 	first, cfg, _ := startBroker(t, "node.id", "1", "process.roles", "broker,controller", "controller.listener.names", "CONTROLLER",
 		"listeners", listeners+",CONTROLLER://127.0.0.1:0", "auto.leader.rebalance.enable", "false", "balancer.enable", "false")
 	second, _, stop := startBroker(t, "node.id", "2", "process.roles", "broker", "controller.listener.names", "CONTROLLER",
 		"listeners", listeners, "controller.quorum.bootstrap.servers", addressOf(first, "CONTROLLER"))
-	b = consoleOf(t, first, cfg)
-	b.other = addressOf(second, "PLAINTEXT")
-	return b, stop
+	return twoBrokers{consoleOf(t, first, cfg), addressOf(second, "PLAINTEXT")}, stop
 }
 
 // awaitTopicOnOther waits until the second broker knows a new topic, because the console may ask either broker.
-func (b *browser) awaitTopicOnOther(topic string) {
+func (b twoBrokers) awaitTopicOnOther(topic string) {
 	b.t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.other))
 	if err != nil {
