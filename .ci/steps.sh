@@ -293,7 +293,7 @@ step_javascript() { web/console/browser/run.sh --types; }
 step_sweeps() {
 	local packages
 	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*(testkit\/sweep|logtest)/ { print $1 }')
-	echo "to repeat a test: FULL_SWEEPS=1 go test -tags invariants -run TEST PACKAGE"
+	echo "to repeat a test: FULL_SWEEPS=1 go test -tags invariants,e2e -run TEST PACKAGE"
 	[ -z "$packages" ] || FULL_SWEEPS=1 checked_test -skip '^Test(Planted|Seeds$|Links$)' $packages
 }
 
@@ -404,7 +404,7 @@ step_race-rest() {
 # catch the planted bugs, which must find nothing without one.
 step_sweeps-rest() {
 	export FULL_SWEEPS=1
-	echo "to repeat a test, set FULL_SWEEPS=1"
+	echo "to repeat a test, set FULL_SWEEPS=1 and -tags e2e"
 	go_test -vet=off -timeout 30m ./engine{,/internal/{partlog,cleaner}} ./cluster/replica ./cluster/sim
 	checked_test -run '^TestPlanted' ./engine
 }

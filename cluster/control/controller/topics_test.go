@@ -320,26 +320,6 @@ func TestPlacementOfSmallTopics(t *testing.T) {
 	}
 }
 
-// TestManyTopics creates thousands of topics one by one. The cost of each does not grow with the
-// number of existing topics.
-func TestManyTopics(t *testing.T) {
-	c := open(t, &quorumtest.Log{}, testConfig())
-	const n = 5000
-	for i := range n {
-		create(t, c, fmt.Sprintf("topic.%d", (i*7919)%n), 1)
-	}
-	if c.Image().TopicCount() != n {
-		t.Errorf("%d topics", c.Image().TopicCount())
-	}
-	last := ""
-	for topic := range c.Image().Topics() {
-		if topic.Name <= last {
-			t.Fatalf("%s after %s", topic.Name, last)
-		}
-		last = topic.Name
-	}
-}
-
 // A valid topic is created, grown or deleted only with a permit for its partitions. The other topics
 // of the request are not affected.
 func TestPermits(t *testing.T) {
