@@ -34,6 +34,9 @@ func (n *Node) openLogs() (err error) {
 	cfg.ScrubBytesPerSecond = float64(n.cfg.Broker.Scrub.BytesPerSecond)
 	cfg.Clock, cfg.Random, cfg.Background, cfg.Yield = n.env.Clock, n.env.Random, n.env.Disks, n.env.Yield
 	cfg.Majority = &n.majority
+	if n.env.Scope != nil {
+		cfg.Go = n.env.Scope.Go
+	}
 	cfg.SlowDevice, cfg.NoTail = n.env.SlowDevice, n.env.NoTail
 	opened := make(chan struct{})
 	defer close(opened)

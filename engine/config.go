@@ -129,6 +129,8 @@ type Config struct {
 	// Background, if set, implies Stepped and is the executor that runs Step whenever work is pending.
 	// This lets a simulation decide when syncs complete.
 	Background serial.Executor
+	// Go, if not nil, starts the goroutines for which Close cannot wait: they close the files of ranges, which may be released later.
+	Go func(func())
 	// SlowDevice, if set with Stepped, makes commit rounds overlap. It gets each write of the journal, and decides when that
 	// completes, unless the engine has to wait for it earlier.
 	SlowDevice func(complete func())

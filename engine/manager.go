@@ -102,7 +102,10 @@ func (m *LogManager) initEnv() {
 		env.FreeDescriptors()
 	})
 	env.FS = m.fs
-	env.Pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, cfg.tailBytes(), env.Runner.NewGroup().Go)
+	if cfg.Go == nil {
+		cfg.Go = env.Runner.NewGroup().Go
+	}
+	env.Pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, cfg.tailBytes(), cfg.Go)
 	env.Pool.KeepMarks(cfg.Warm, env.NowMs)
 	m.janitor = background.NewJanitor(env.Runner, cfg.Clock)
 	env.Janitor, env.Damage = m.janitor, &m.damage
