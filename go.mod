@@ -16,7 +16,7 @@ require (
 	github.com/golang/snappy v1.0.0
 	github.com/google/go-cmp v0.7.0
 	// franz-go's Kerberos client needs this module. The fork oiweiwei/gokrb5.fork adds features, including DES, and has the same
-	// parsers for tickets. security/sasl recovers from their panics, checks tickets itself, and fuzzes its entry.
+	// parsers for tickets. security/sasl/kerberos recovers from their panics, checks tickets itself, and fuzzes its entry.
 	github.com/jcmturner/gokrb5/v8 v8.4.4
 	github.com/kballard/go-shellquote v0.0.0-20180428030007-95032a82bc51
 	github.com/klauspost/compress v1.21.0

@@ -88,7 +88,8 @@ func TestAddressInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	_, err = Open([]Address{{HostPort: "127.0.0.1:0"}, {HostPort: l.Addr().String()}}, true, noChecks, lifetime.New(), slog.New(slog.DiscardHandler))
+	addresses := []Address{{HostPort: "127.0.0.1:0"}, {HostPort: l.Addr().String()}}
+	_, err = Open(addresses, true, noChecks, lifetime.New(), slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "metrics.listeners") {
 		t.Errorf("%v", err)
 	}

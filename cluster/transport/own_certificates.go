@@ -17,7 +17,8 @@ func (s *Security) openProviderStores() {
 		}
 		lenient := *cfg
 		lenient.AllowDNChange, lenient.AllowSANChange = true, true
-		if store, err := certificates.Open(&lenient, certificates.Options{Name: "listener " + name, Clock: s.scope, Logger: s.logger}); err == nil {
+		options := certificates.Options{Name: "listener " + name, Clock: s.scope, Logger: s.logger}
+		if store, err := certificates.Open(&lenient, options); err == nil {
 			s.watched[name] = store
 		}
 	}

@@ -103,7 +103,7 @@ func (n *node) String() string {
 	return n.kind
 }
 
-// Parse parses a schema for a registry; see schema.Parse. The result is a *Schema.
+// Parse parses a schema for a registry; see schema.Parser. The result is a *Schema.
 func Parse(text string, dependencies []format.Dependency) (format.Schema, error) {
 	s, err := parse(text, dependencies)
 	if err != nil {

@@ -111,7 +111,8 @@ func TestRecordsOverTheLimits(t *testing.T) {
 			}
 		})
 	}
-	if err := New(parsers.All).Apply(recordOf(versionKey("a", 1), `{"id":1,"schema":"`+strings.Repeat(`{\",\\`, maxElements)+`"}`)); err != nil {
+	r := recordOf(versionKey("a", 1), `{"id":1,"schema":"`+strings.Repeat(`{\",\\`, maxElements)+`"}`)
+	if err := New(parsers.All).Apply(r); err != nil {
 		t.Errorf("the text of a schema counts as elements: %v", err)
 	}
 }

@@ -27,7 +27,7 @@ type schema struct {
 	digest [sha256.Size]byte
 }
 
-// Parse parses a schema; see schema.Parse.
+// Parse parses a schema; see schema.Parser.
 func Parse(text string, dependencies []format.Dependency) (format.Schema, error) {
 	document, compact, err := decode(text)
 	if err != nil {

@@ -31,7 +31,7 @@ type Schema struct {
 	forEncoding func() (*Schema, error)
 }
 
-// Parse parses .proto text or a FileDescriptorProto in base64; see schema.Parse.
+// Parse parses .proto text or a FileDescriptorProto in base64; see schema.Parser.
 func Parse(text string, dependencies []format.Dependency) (_ format.Schema, err error) {
 	defer recoverTo(&err)
 	if strings.TrimSpace(text) == "" {

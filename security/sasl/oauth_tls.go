@@ -49,7 +49,8 @@ func providerClient(cfg *certificates.Config) *http.Client {
 }
 
 // providerTransport reloads the key store and trust store for each request, so renewed files take
-// effect without a restart. It keeps no connection, which would outlive the node. The cost is small because requests are rare.
+// effect without a restart. It closes each connection after its response, so that none waits idle beyond a node's stop.
+// The cost is small because requests are rare.
 type providerTransport struct{ cfg *certificates.Config }
 
 func (p providerTransport) RoundTrip(req *http.Request) (*http.Response, error) {

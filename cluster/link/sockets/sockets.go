@@ -60,7 +60,8 @@ func Connector(b *configs.Broker, scope *lifetime.Scope) link.Connector {
 			sasl.Release(latest.Swap(next).file.Login)
 			return true
 		}
-		return &link.Connection{Client: sourceClient{peer.New(cfg), &latest}, Bootstrap: first.bootstrap, Tuning: first.tuning, Reload: reload}, nil
+		client := sourceClient{peer.New(cfg), &latest}
+		return &link.Connection{Client: client, Bootstrap: first.bootstrap, Tuning: first.tuning, Reload: reload}, nil
 	}
 }
 

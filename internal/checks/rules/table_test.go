@@ -306,8 +306,8 @@ var allowed = []rule{
 // shared are the leaves that every package in a later row may import.
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
-	"internal/lazy", "internal/lifetime", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/dialect", "internal/diskpolicy", "internal/textfile", "internal/timespan",
+	"internal/lazy", "internal/lifetime", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted",
+	"internal/properties", "internal/retention", "internal/dialect", "internal/diskpolicy", "internal/textfile", "internal/timespan",
 	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 

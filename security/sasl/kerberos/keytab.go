@@ -45,7 +45,7 @@ type sighting struct {
 const sightingLife = 5 * time.Minute
 
 // openKeytab reads a keytab, which must contain a key for the principal, such as
-// kafka/host.example.org@EXAMPLE.ORG. A principal without a realm gets the DefaultRealm of conf.
+// kafka/host.example.org@EXAMPLE.ORG. A principal without a realm gets the default realm of conf.
 func openKeytab(path, principal, conf string) (*Keytab, error) {
 	k := &Keytab{path: strings.TrimPrefix(path, "FILE:")}
 	k.name, k.realm = types.ParseSPNString(principal)
@@ -119,7 +119,8 @@ func (k *Keytab) decrypt(ticket *messages.Ticket) error {
 		k.outdated.Store(&sighting{time.Now(), err})
 		return fmt.Errorf("%w: %w", sasl.ErrUndecided, err)
 	}
-	return sasl.Refuse("the ticket cannot be decrypted with the keys of %s: it needs version %d of type %d", k.path, version, ticket.EncPart.EType)
+	return sasl.Refuse(
+		"the ticket cannot be decrypted with the keys of %s: it needs version %d of type %d", k.path, version, ticket.EncPart.EType)
 }
 
 // State is like Keys.State, as of the last login.
