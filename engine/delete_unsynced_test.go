@@ -41,3 +41,32 @@ func TestLogDeletedDuringFirstCommitDoesNotReturn(t *testing.T) {
 		t.Error("no round has run")
 	}
 }
+
+// The journal knows a log by its name. Work on a deleted log, such as a compaction that is about to swap its segments, must not
+// invalidate the entries of the next log of that name.
+func TestDeletedLogLeavesItsSuccessorInTheJournal(t *testing.T) {
+	mem := vfs.NewMem()
+	cfg := Config{FS: mem, Stepped: true, JournalBytes: 256 << 10, journalAfter: 1}
+	m := openManager(t, cfg)
+	commit := func(l *Log) {
+		for range 3 {
+			appendBatch(t, l, batchSpec{})
+			m.Step()
+		}
+	}
+	old := create(t, m, testTP, testLogConfig())
+	commit(old)
+	must(t, m.Delete(testTP))
+	next := create(t, m, testTP, testLogConfig())
+	commit(next)
+	if resume, err := dirOf(old).SuspendJournal([]*Log{old}); err == nil {
+		resume()
+	}
+	for seed := range uint64(16) {
+		cfg.FS = mem.Crash(seed)
+		l := create(t, openManager(t, cfg), testTP, testLogConfig())
+		if err := l.Load(); err != nil || l.LogEndOffset() != next.LogEndOffset() {
+			t.Fatalf("seed %d: the log ends at %d, want %d: %v", seed, l.LogEndOffset(), next.LogEndOffset(), err)
+		}
+	}
+}

@@ -76,6 +76,14 @@ func (c *Committer) invalidate(logs []*State) error {
 	return nil
 }
 
+// deleted reports whether the log has lost its name. Its entries were invalidated before that, and any later ones of that name belong
+// to another log.
+func (s *State) deleted() bool {
+	at, _ := s.owner.Freeze(true)
+	s.owner.Thaw()
+	return at.Deleted
+}
+
 // invalidate invalidates the journal entries of the round's invalidations. Their segments are durable, and the round no
 // longer holds their locks. If the journal is broken or has no room for that, it is dropped: on a full disk it would
 // otherwise block the retention that frees space.
@@ -83,7 +91,7 @@ func (r *round) invalidate() error {
 	j, fits := r.c.journal, true
 	r.writer.Begin()
 	for _, i := range r.invalidations {
-		if name := i.log.owner.TopicPartition().String(); j.ready.Load() && j.mayHold(i.log) {
+		if name := i.log.owner.TopicPartition().String(); j.ready.Load() && j.mayHold(i.log) && !i.log.deleted() {
 			fits = fits && r.writer.Fits(name, 1, 0, j.maxFrame())
 			r.writer.Invalidate(name)
 		}
