@@ -178,6 +178,7 @@ func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) (noSpace [
 	defer resume()
 	for _, l := range logs {
 		failAsDeleted(l) // first, so that no reader opens files by their old names
+		d.cancelArrival(l.TopicPartition())
 		if err := partlog.ControlOf(l).RenameDir(filepath.Join(d.Path, names[l.TopicPartition()])); vfs.IsDiskFull(err) {
 			noSpace = append(noSpace, l)
 		} else if err != nil {
@@ -185,6 +186,20 @@ func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) (noSpace [
 		}
 	}
 	return noSpace, d.SyncNames()
+}
+
+// cancelArrival removes the entries that the target of a move has for a log that has failed here. After a crash, the partition would
+// otherwise count as missing there (see findMissing). It does not wait for a target that hangs.
+func (d *logDir) cancelArrival(tp TopicPartition) {
+	for _, to := range d.m.dirs {
+		d.m.mu.RLock()
+		arriving := to != d && to.arriving[tp]
+		d.m.mu.RUnlock()
+		if arriving && !to.hasDuplicate(tp) { // a duplicate's entries describe another log
+			_, err := to.AwaitUnless(to.Hangs, func() error { return to.forgetArrival(tp) })
+			d.m.env.LogBackgroundError(err)
+		}
+	}
 }
 
 // removeRetired removes the renamed directories of logs that have left this log directory, after a delay.

@@ -105,6 +105,10 @@ func (f *futureLog) prepare() error {
 		RecoveryPoint: f.segments[len(f.segments)-1].End(), LogStart: l.CheckpointStart(), HighWatermark: l.HighWatermark(),
 		Cleaned: f.from.CleanedTo(f.tp),
 	}
+	// The directory of a log that was never synced could vanish in a crash, and the target's entries would then report it missing.
+	if err := f.from.SyncNames(); err != nil {
+		return err
+	}
 	if err := f.to.noteArrival(f.tp, offsets, l.Err); err != nil {
 		return err
 	}

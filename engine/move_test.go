@@ -220,6 +220,62 @@ func TestDeletionDuringTheLastStepOfAMove(t *testing.T) {
 	must(t, m.Close())
 }
 
+// The target lists the partition before the copy arrives. After a crash, that must not make a deleted partition count as missing.
+func TestCrashAfterADeletionDuringAMove(t *testing.T) {
+	mem, clock := vfs.NewMem(), newManualClock()
+	fsys := &watchedFS{FS: mem}
+	m, err := openForMoves(fsys, clock)
+	must(t, err)
+	defer m.Close()
+	l := create(t, m, testTP, testLogConfig())
+	appendBatch(t, l, batchSpec{})
+	must(t, m.MoveLog(l, "/b"))
+	var crashed *vfs.Mem
+	fsys.once(vfs.OpWrite, "/b/"+ondisk.RecoveryPointFile+".tmp", func() {
+		appendBatch(t, l, batchSpec{}) // so that more is left to copy once the target lists the partition
+		fsys.once(vfs.OpWrite, ".log", func() {
+			must(t, m.Delete(testTP))
+			crashed = mem.Kill()
+		})
+	})
+	if runFor(m, clock, 2*time.Minute); crashed == nil {
+		t.Fatal("the move has not reached its last step")
+	}
+	after, err := openForMoves(crashed, clock)
+	must(t, err)
+	defer after.Close()
+	if l, found := after.Log(testTP); found {
+		t.Errorf("the deleted partition is back: %v", l.Err())
+	}
+}
+
+// Nor may a log that was never synced, and whose directory a power loss can take.
+func TestCrashDuringTheMoveOfAnUnsyncedLog(t *testing.T) {
+	mem, clock, cfg := vfs.NewMem(), newManualClock(), testLogConfig()
+	fsys := &watchedFS{FS: mem}
+	m, err := openForMoves(fsys, clock)
+	must(t, err)
+	defer m.Close()
+	cfg.FlushMessages = 1000
+	l := create(t, m, testTP, cfg)
+	appendBatch(t, l, batchSpec{})
+	must(t, m.MoveLog(l, "/b"))
+	var crashed *vfs.Mem
+	fsys.once(vfs.OpWrite, "/b/"+ondisk.RecoveryPointFile+".tmp", func() {
+		appendBatch(t, l, batchSpec{}) // so that more is left to copy once the target lists the partition
+		fsys.once(vfs.OpWrite, ".log", func() { crashed = mem.Crash(0) })
+	})
+	if runFor(m, clock, 2*time.Minute); crashed == nil {
+		t.Fatal("the move has not reached its last step")
+	}
+	after, err := openForMoves(crashed, clock)
+	must(t, err)
+	defer after.Close()
+	if l, found := after.Log(testTP); found && l.Err() != nil {
+		t.Error(l.Err())
+	}
+}
+
 func TestMoveMustFitTheTarget(t *testing.T) {
 	x := newMoveFixture(t)
 	free, _, err := x.mem.FreeBytes("/b")
