@@ -212,7 +212,7 @@ func (l loader) run(unclean bool) error {
 		}
 		return l.syncAfterRecoveryPoint(&files, checkpointed.RecoveryPoint)
 	})
-	if err == nil {
+	if err == nil && checkpointed.RecoveryPoint > checkpointed.Cleaned { // otherwise compaction may have removed that batch
 		err = l.checkLastOffsets(checkpointed.RecoveryPoint, end)
 	}
 	if err != nil {

@@ -74,6 +74,12 @@ func (l loader) epochsMatchLog(start, end int64) (bool, error) {
 	if start == end {
 		return true, nil
 	}
+	if l.epochs.at(start) < 0 { // a crash can undo the deletion of old records after their epochs have left the file
+		first, err := l.epochOfBatch(start, end)
+		if err != nil || (first.known() && l.epochs.at(first.base) < 0) {
+			return false, err
+		}
+	}
 	last, err := l.epochOfBatch(end-1, end)
 	return err == nil && (!last.known() || last.epoch == l.epochs.at(last.base)), err
 }
