@@ -43,14 +43,10 @@ func (d *logDir) ambiguous(first *Log) error {
 		first.TopicPartition(), dirOf(first).Path, d.Path)
 }
 
-func (d *logDir) hasDuplicate(tp TopicPartition) bool {
-	return slices.ContainsFunc(d.duplicates, func(dup duplicateLog) bool { return dup.tp == tp })
-}
-
 // checkUnique fails if startup has found a name twice.
 func (m *LogManager) checkUnique(tp TopicPartition) error {
 	for _, d := range m.dirs {
-		if first, ok := m.Log(tp); ok && d.hasDuplicate(tp) {
+		if first, ok := m.Log(tp); ok && slices.ContainsFunc(d.duplicates, func(dup duplicateLog) bool { return dup.tp == tp }) {
 			return d.ambiguous(first)
 		}
 	}

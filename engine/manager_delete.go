@@ -178,7 +178,7 @@ func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) (noSpace [
 	defer resume()
 	for _, l := range logs {
 		failAsDeleted(l) // first, so that no reader opens files by their old names
-		d.cancelArrival(l.TopicPartition())
+		d.cancelArrival(l)
 		if err := partlog.ControlOf(l).RenameDir(filepath.Join(d.Path, names[l.TopicPartition()])); vfs.IsDiskFull(err) {
 			noSpace = append(noSpace, l)
 		} else if err != nil {
@@ -190,13 +190,13 @@ func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) (noSpace [
 
 // cancelArrival removes the entries that the target of a move has for a log that has failed here. After a crash, the partition would
 // otherwise count as missing there (see findMissing). It does not wait for a target that hangs.
-func (d *logDir) cancelArrival(tp TopicPartition) {
+func (d *logDir) cancelArrival(l *Log) {
+	if d.m.mover.copying.Load() != l { // set before the entries are written, and cleared after their removal
+		return
+	}
 	for _, to := range d.m.dirs {
-		d.m.mu.RLock()
-		arriving := to != d && to.arriving[tp]
-		d.m.mu.RUnlock()
-		if arriving && !to.hasDuplicate(tp) { // a duplicate's entries describe another log
-			_, err := to.AwaitUnless(to.Hangs, func() error { return to.forgetArrival(tp) })
+		if to != d {
+			_, err := to.AwaitUnless(to.Hangs, func() error { return to.forgetArrival(l.TopicPartition()) })
 			d.m.env.LogBackgroundError(err)
 		}
 	}
