@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"testing"
 
 	"kserver/engine/vfs"
@@ -68,5 +69,32 @@ func TestDeletedLogLeavesItsSuccessorInTheJournal(t *testing.T) {
 		if err := l.Load(); err != nil || l.LogEndOffset() != next.LogEndOffset() {
 			t.Fatalf("seed %d: the log ends at %d, want %d: %v", seed, l.LogEndOffset(), next.LogEndOffset(), err)
 		}
+	}
+}
+
+// The compaction of a deleted log creates and removes its temporary files by their paths, which the next log of that name uses too.
+func TestCompactionWaitsForThatOfADeletedLog(t *testing.T) {
+	fsys := &watchedFS{FS: vfs.NewMem()}
+	m := openManager(t, Config{FS: fsys, Stepped: true})
+	fill := func() {
+		l := create(t, m, testTP, compactedConfig())
+		for i := range 60 {
+			_, err := l.AppendAsLeader(one(fmt.Sprint("k", i%40), "value").Build(t), AppendOptions{})
+			must(t, err)
+		}
+		settle(t, l)
+	}
+	fill()
+	during := int64(-1)
+	fsys.once(vfs.OpWrite, ".log.cleaned", func() {
+		must(t, m.Delete(testTP))
+		fill()
+		must(t, m.RunCompaction()) // as a second thread would
+		during = int64(m.CleanerStats().Cleanings)
+	})
+	_ = m.RunCompaction() // it may report the deletion
+	must(t, m.RunCompaction())
+	if after := m.CleanerStats().Cleanings; during != 0 || after == 0 {
+		t.Errorf("%d compactions beside that of the deleted log, and %d in the end", during, after)
 	}
 }

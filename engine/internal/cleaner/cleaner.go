@@ -37,8 +37,8 @@ type Cleaner struct {
 
 	mu          sync.Mutex // leaf lock
 	cfg         Config
-	wakers      map[int]chan struct{} // by thread id; threads with id >= cfg.Threads exit
-	inProgress  map[*partlog.Log]bool
+	wakers      map[int]chan struct{}           // by thread id; threads with id >= cfg.Threads exit
+	inProgress  map[partlog.TopicPartition]bool // by name: work on a deleted log still uses the paths of its successor
 	uncleanable map[*partlog.Log]error
 	held        map[*partlog.Log]bool            // logs whose last cleaning kept expired tombstones or markers
 	expiries    map[*partlog.Log]tombstoneExpiry // of the logs with max.compaction.lag.ms
@@ -89,7 +89,7 @@ type Stats struct {
 // New returns a cleaner without threads; see Start.
 func New(env *partlog.Env, cfg Config, host Host) *Cleaner {
 	c := &Cleaner{
-		env: env, host: host, cfg: cfg, wakers: make(map[int]chan struct{}), inProgress: make(map[*partlog.Log]bool),
+		env: env, host: host, cfg: cfg, wakers: make(map[int]chan struct{}), inProgress: make(map[partlog.TopicPartition]bool),
 		uncleanable: make(map[*partlog.Log]error), held: make(map[*partlog.Log]bool), expiries: make(map[*partlog.Log]tombstoneExpiry),
 		stopping: make(chan struct{}),
 	}
@@ -213,7 +213,7 @@ func (c *Cleaner) Clean(w *compact.Compactor, t Task) error {
 func (c *Cleaner) done(t Task, err error) {
 	l := t.log.Log
 	c.mu.Lock()
-	delete(c.inProgress, l)
+	delete(c.inProgress, l.TopicPartition())
 	aborted := errors.Is(err, partlog.ErrCleaningAborted) || errors.Is(err, segment.ErrGone) || errors.Is(err, partlog.ErrLogClosed) ||
 		t.log.Aborted()
 	damaged := err != nil && !aborted && !errors.Is(err, partlog.ErrStorage) && !vfs.IsShortage(err)

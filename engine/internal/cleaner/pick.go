@@ -67,7 +67,7 @@ func (c *Cleaner) Pick() (best Task, found bool) {
 	}
 	if found {
 		c.mu.Lock()
-		c.inProgress[best.log.Log] = true
+		c.inProgress[best.log.Log.TopicPartition()] = true
 		c.mu.Unlock()
 	}
 	return best, found
@@ -80,7 +80,7 @@ func (c *Cleaner) candidate(l partlog.View, loads *int) bool {
 		return false
 	}
 	c.mu.Lock()
-	busy := c.stopped || c.inProgress[l.Log] || c.uncleanable[l.Log] != nil
+	busy := c.stopped || c.inProgress[l.Log.TopicPartition()] || c.uncleanable[l.Log] != nil
 	c.mu.Unlock()
 	return !busy && l.LoadForBackground(loads)
 }
@@ -91,7 +91,7 @@ func (c *Cleaner) Working(l *partlog.Log) bool {
 	defer c.pickMu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.inProgress[l]
+	return c.inProgress[l.TopicPartition()]
 }
 
 // toClean finds the range to compact at the time now (ms). Kafka's LogCleanerManager.cleanableOffsets and
