@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
 	"kserver/engine/vfs"
-	"kserver/internal/diskpolicy"
 	"kserver/internal/machine"
 )
 

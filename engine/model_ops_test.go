@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
-	"kserver/internal/diskpolicy"
 	"kserver/protocol/recordbatch"
 )
 

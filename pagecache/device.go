@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kserver/internal/diskpolicy"
+	"kserver/diskpolicy"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"time"
 
-	"kserver/internal/diskpolicy"
+	"kserver/diskpolicy"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kserver/internal/diskpolicy"
+	"kserver/diskpolicy"
 )
 
 // File is a file whose ranges a Warmer loads and drops. Any goroutine may call its methods.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kserver/internal/diskpolicy"
+	"kserver/diskpolicy"
 )
 
 const mib = 1 << 20

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
@@ -13,7 +14,6 @@ import (
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
-	"kserver/internal/diskpolicy"
 )
 
 // testLog is an Owner with one segment.

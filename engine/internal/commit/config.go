@@ -1,9 +1,9 @@
 package commit
 
 import (
+	"kserver/diskpolicy"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/journal"
-	"kserver/internal/diskpolicy"
 )
 
 // Config configures a Committer. No field has a default.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
-	"kserver/internal/diskpolicy"
 	"kserver/internal/planted"
 )
 

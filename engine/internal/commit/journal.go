@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/disk"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
-	"kserver/internal/diskpolicy"
 	"kserver/internal/planted"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
-	"kserver/internal/diskpolicy"
 	"kserver/internal/machine"
 )
 

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/parallel"
 	"kserver/engine/journal"
-	"kserver/internal/diskpolicy"
 	"kserver/internal/planted"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/background"
-	"kserver/internal/diskpolicy"
 )
 
 // This file decides who works on which round. A round is a series of steps (round.go), and any thread may do the next one:

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/internal/clock"
-	"kserver/internal/diskpolicy"
 )
 
 // testLoop is an event loop whose turns and completions the test runs.

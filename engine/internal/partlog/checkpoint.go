@@ -4,10 +4,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
-	"kserver/internal/diskpolicy"
 	"kserver/internal/planted"
 )
 

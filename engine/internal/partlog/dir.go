@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
-	"kserver/internal/diskpolicy"
 )
 
 // Dir is a log directory as its logs use it: the disk, the committer, the checkpoints and the recovery.

@@ -22,7 +22,6 @@ var allowed = []rule{
 	{"internal/testkit/testport", nil},
 	{"internal/testkit", []string{"internal/testkit/testport"}},
 	{"internal/machine", nil},
-	{"internal/diskpolicy", []string{"internal/machine"}},
 	{"internal/...", []string{"internal/clock"}},
 
 	// Security.
@@ -47,7 +46,8 @@ var allowed = []rule{
 
 	// Network, protocol and storage. They know nothing of the cluster.
 	{"sendfile", nil},
-	{"pagecache", nil},
+	{"diskpolicy", nil},
+	{"pagecache", []string{"diskpolicy"}},
 	{"netio/uring/...", []string{"netio/uring"}},
 	{"netio", []string{"netio/uring", "sendfile"}},
 	{"protocol", []string{"protocol/recordbatch"}},
@@ -70,11 +70,11 @@ var allowed = []rule{
 	{"engine/internal/background", nil},
 	{"engine/internal/disk", []string{"engine/internal/background", "engine/internal/ondisk", "engine/internal/parallel", "engine/vfs"}},
 	{"engine/internal/commit", []string{
-		"engine/internal/background", "engine/internal/disk", "engine/internal/ondisk", "engine/internal/parallel",
+		"diskpolicy", "engine/internal/background", "engine/internal/disk", "engine/internal/ondisk", "engine/internal/parallel",
 		"engine/internal/segment", "engine/journal", "engine/vfs", "pagecache",
 	}},
 	{"engine/internal/partlog", []string{
-		"engine/index", "engine/internal/background", "engine/internal/commit", "engine/internal/compact", "engine/internal/disk",
+		"diskpolicy", "engine/index", "engine/internal/background", "engine/internal/commit", "engine/internal/compact", "engine/internal/disk",
 		"engine/internal/ondisk", "engine/internal/parallel", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch", "sendfile",
 	}},
@@ -91,7 +91,7 @@ var allowed = []rule{
 	}},
 	{"engine/internal/upload", []string{"engine/index", "engine/internal/partlog", "engine/internal/segment", "protocol/recordbatch"}},
 	{"engine", []string{
-		"engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "pagecache",
+		"diskpolicy", "engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch", "sendfile",
 	}},
 	{"engine/inspect", []string{"engine/...", "protocol/recordbatch"}},
@@ -307,7 +307,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/lifetime", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted",
-	"internal/properties", "internal/retention", "internal/dialect", "internal/diskpolicy", "internal/textfile", "internal/timespan",
+	"internal/properties", "internal/retention", "internal/dialect", "internal/textfile", "internal/timespan",
 	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
