@@ -47,8 +47,8 @@ const (
 	// targetUse is the part of the bandwidth to aim at. It leaves room for the bursts of writeback.
 	targetUse = 0.92
 	// A sample changes the syncs by parts of the device's operations. gain applies to the distance from the target, and must be
-	// small against the noise of a sample. leap applies at the bandwidth, where that distance cannot grow.
-	gain, leap = 0.25, 0.2
+	// small against the noise of a sample. gainAtLimit applies at the bandwidth, where that distance cannot grow.
+	gain, gainAtLimit = 0.25, 0.2
 	// pageBytes is what a sync writes twice anyway, because the next append continues in the last page.
 	pageBytes = 4 << 10
 )
@@ -91,7 +91,7 @@ func (b budget) afterSample(t machine.Traffic, elapsed, latency time.Duration) b
 	// More syncs than operations cannot have been used, and would come all at once when the load changes.
 	b.syncs = min(b.syncs, now.operations)
 	if full {
-		b.syncs += leap * (now.operations - b.syncs)
+		b.syncs += gainAtLimit * (now.operations - b.syncs)
 	}
 	use := now.bytes / (b.bandwidth * (1 + b.raise))
 	b.syncs = max(0, b.syncs+gain*(use-targetUse)*now.operations)

@@ -4,12 +4,12 @@ import "time"
 
 // Policy makes the decisions that depend on a device. The zero value suits a fast local disk.
 type Policy struct {
-	away     bool          // the device has only a journal; see NewJournalSampler
-	latency  time.Duration // of a small write without a queue
-	delay    time.Duration // of the average write in the last sample
-	calm     int           // samples since the device last had a queue
-	readRate float64       // bytes per second; 0 until reads have delayed commits
-	budget   budget
+	dedicated bool          // the device holds only a journal; see NewJournalSampler
+	latency   time.Duration // of a small write without a queue
+	delay     time.Duration // of the average write in the last sample
+	unqueued  int           // samples since the device last had a queue
+	readRate  float64       // bytes per second; 0 until reads have delayed commits
+	budget    budget
 }
 
 const (
@@ -37,8 +37,8 @@ const (
 	slowLatency = 500 * time.Microsecond
 	// MaxFramesInFlight bounds the rounds that overlap.
 	MaxFramesInFlight = 4
-	// calmSamples is how many samples must find no queue at the device before one more frame may be in flight.
-	calmSamples = 8
+	// samplesPerFrame is how many samples must find no queue at the device before one more frame may be in flight.
+	samplesPerFrame = 8
 
 	// MinStepSyncs and MaxStepSyncs bound a step. Its syncs run together, and share a write to the file system's own journal.
 	MinStepSyncs = 8
@@ -70,9 +70,9 @@ func (p Policy) afterSample(s sample) Policy {
 	if s.took > 0 {
 		p.delay = time.Duration(s.delays / s.took * float64(time.Second))
 	}
-	p.calm++
+	p.unqueued++
 	if p.delay > p.latency {
-		p.calm = 0
+		p.unqueued = 0
 	}
 	idle := p.budget.syncs == 0
 	p.readRate, p.budget = p.nextReadRate(s), p.budget.afterSample(s.traffic, s.elapsed, p.latency)
@@ -93,7 +93,7 @@ func (p Policy) latencyBytes(least int64) int64 {
 // WorthJournaling reports whether a log's new bytes should be written twice to save some syncs. If the round syncs other
 // segments anyway, these syncs would share their flush of the device, and cost less.
 func (p Policy) WorthJournaling(syncs int, bytes int64, syncsAnyway bool) bool {
-	if syncsAnyway && !p.away {
+	if syncsAnyway && !p.dedicated {
 		return bytes <= int64(syncs)*p.latencyBytes(MinSoleBytes)
 	}
 	return bytes <= int64(syncs)*p.latencyBytes(MinSyncBytes)
@@ -112,12 +112,12 @@ func (p Policy) FramesInFlight(threads int) int {
 	if !p.slow() {
 		return min(threads, 2)
 	}
-	return min(1+p.calm/calmSamples, 1+int(p.latency/slowLatency), MaxFramesInFlight)
+	return min(1+p.unqueued/samplesPerFrame, 1+int(p.latency/slowLatency), MaxFramesInFlight)
 }
 
 // WritebackBytes returns how many bytes a journaled segment collects before they are written back, if a round adds so many.
 func (p Policy) WritebackBytes(perRound int64) int64 {
-	if p.away || p.slow() {
+	if p.dedicated || p.slow() {
 		return max(2*deviceWriteBytes, writebackRounds*perRound)
 	}
 	return max(minWritebackBytes, writebackRounds*perRound)
@@ -126,7 +126,7 @@ func (p Policy) WritebackBytes(perRound int64) int64 {
 // Step returns the most work that a step of writeback or of a flush may do. A commit on the same device may have to wait for one.
 func (p Policy) Step() (syncs int, bytes int64) {
 	syncs = min(max(MinStepSyncs, int(MinStepSyncs*p.latency/stepLatency)), MaxStepSyncs)
-	if p.away {
+	if p.dedicated {
 		syncs = MaxStepSyncs
 	}
 	return syncs, int64(syncs) * MinSyncBytes

@@ -82,8 +82,8 @@ func TestEachRulePays(t *testing.T) {
 	}{
 		{"a slow device journals larger commits", remote, workload{mb: 15, batch: 200 * kib}, p50,
 			func(s *Sampler) { s.policy.latency = min(s.policy.latency, ms) }},
-		{"frames overlap", cloud, workload{mb: 40}, p50, func(s *Sampler) { s.policy.calm = 0 }},
-		{"but not at a queue", fewIOPS, workload{mb: 15}, p50, func(s *Sampler) { s.policy.calm = MaxFramesInFlight * calmSamples }},
+		{"frames overlap", cloud, workload{mb: 40}, p50, func(s *Sampler) { s.policy.unqueued = 0 }},
+		{"but not at a queue", fewIOPS, workload{mb: 15}, p50, func(s *Sampler) { s.policy.unqueued = MaxFramesInFlight * samplesPerFrame }},
 		{"spare syncs", cloud, workload{mb: saturated}, produced, func(s *Sampler) { s.policy.budget = budget{} }},
 		{"reads have a rate", cloud, workload{mb: 40, reads: 4}, p50, func(s *Sampler) { s.policy.readRate = 0 }},
 		{"only a standing delay counts", noisy, workload{mb: 60, reads: 2}, read, func(s *Sampler) { s.previousDelay = time.Hour }},

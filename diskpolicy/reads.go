@@ -66,8 +66,8 @@ func (p Policy) readPause(delay time.Duration) time.Duration {
 // reads is the part of a Sampler that schedules reads.
 type reads struct {
 	unpaced bool
-	turn    time.Time            // when the next read may start
-	credit  [ForUpkeep + 1]int64 // bytes that may be read out of turn, by purpose
+	next    time.Time            // when the next read may start
+	credit  [ForUpkeep + 1]int64 // bytes that may be read without waiting, by purpose
 
 	begun   uint64 // commits
 	running int
@@ -77,8 +77,8 @@ type reads struct {
 
 // hold postpones the next read.
 func (r *reads) hold(now time.Time, pause time.Duration) {
-	if ahead := max(r.turn.Sub(now), 0); pause > 0 {
-		r.turn = now.Add(min(ahead+pause, max(ahead, sampleTime)))
+	if ahead := max(r.next.Sub(now), 0); pause > 0 {
+		r.next = now.Add(min(ahead+pause, max(ahead, sampleTime)))
 	}
 }
 
@@ -153,7 +153,7 @@ func (s *Sampler) Share(bytes int64) {
 	}
 }
 
-// Yield blocks until a read of this size may start: first for its turn, then for a running commit. It returns the time waited.
+// Yield blocks until a read of this size may start: first for the read rate, then for a running commit. It returns the time waited.
 func (s *Sampler) Yield(bytes int64, why Purpose) time.Duration {
 	if !s.Shared() {
 		return 0
@@ -177,10 +177,10 @@ func (s *Sampler) reserve(bytes int64, why Purpose) time.Duration {
 	if free {
 		return 0
 	}
-	wait := max(r.turn.Sub(now), -timerSlack)
-	r.turn = now.Add(wait)
+	wait := max(r.next.Sub(now), -timerSlack)
+	r.next = now.Add(wait)
 	if s.policy.readRate > 0 {
-		r.turn = r.turn.Add(time.Duration(float64(bytes) / s.policy.readRate * float64(time.Second)))
+		r.next = r.next.Add(time.Duration(float64(bytes) / s.policy.readRate * float64(time.Second)))
 	}
 	return max(0, wait)
 }

@@ -55,7 +55,7 @@ func TestReadWaitsForOneOfOverlappingCommits(t *testing.T) {
 func TestReadersCatchUp(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	s := NewSampler(func() time.Time { return now })
-	s.policy.readRate, s.reads.turn = minReadRate, now.Add(time.Second)
+	s.policy.readRate, s.reads.next = minReadRate, now.Add(time.Second)
 	s.Begin()
 	s.End(5 * mib)
 	s.Grown(5 * mib)

@@ -56,7 +56,7 @@ func NewSampler(now func() time.Time) *Sampler { return &Sampler{now: now} }
 
 // NewJournalSampler is NewSampler for a device that has only a journal. Its policy also sizes the steps on the log directory's device.
 func NewJournalSampler(now func() time.Time) *Sampler {
-	return &Sampler{now: now, policy: Policy{away: true}}
+	return &Sampler{now: now, policy: Policy{dedicated: true}}
 }
 
 // CountWith says how to read the counters of the block device. Without them there are no spare syncs.

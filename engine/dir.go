@@ -83,7 +83,7 @@ func newLogDir(m *LogManager, path string) *logDir {
 		AlwaysOverlap: cfg.SlowDevice != nil, MixRounds: cfg.mixRounds, OnFailed: d.failLogs,
 		JournalBytes: cfg.JournalBytes, JournalFiles: cfg.journalFiles, JournalAfter: cfg.journalAfter,
 		Crowded:    d.journalCrowded,
-		JournalDir: d.journalDir(), JournalPlace: d.journalPlace, NewID: cfg.newUUID,
+		JournalDir: d.journalDir(), JournalLocation: d.journalLocation, NewID: cfg.newUUID,
 	})
 	return d
 }

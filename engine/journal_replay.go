@@ -28,8 +28,8 @@ import (
 // A clean shutdown leaves no journal. If one exists anyway, another program has served the directory
 // since the crash, and a replay would overwrite its data. That is also an error.
 func (d *logDir) replayJournal() error {
-	fsys, place := d.FS, d.journalPlace()
-	j, err := journal.Read(fsys, place)
+	fsys, location := d.FS, d.journalLocation()
+	j, err := journal.Read(fsys, location)
 	switch {
 	case j.Found && !d.unclean:
 		return fmt.Errorf("engine: %s exists although the last shutdown was clean: another program has used the log directory "+
@@ -39,13 +39,13 @@ func (d *logDir) replayJournal() error {
 			err, filepath.Join(d.Path, journal.DirName), journal.LostDirName)
 	case errors.Is(err, ErrCorrupt):
 		return fmt.Errorf("commit journal: %w. If the log directory is the newest copy, delete %s. Otherwise use the newest copy, "+
-			"or create the directory %s to start with this one", err, place.Away, filepath.Join(d.Path, journal.LostDirName))
+			"or create the directory %s to start with this one", err, location.FrameDir, filepath.Join(d.Path, journal.LostDirName))
 	case err != nil:
 		return fmt.Errorf("commit journal: %w", err)
 	case j.Lost:
 		return d.giveUpJournal()
 	case j.Deleting:
-		return journal.Remove(fsys, place)
+		return journal.Remove(fsys, location)
 	case !j.Found:
 		return nil
 	}
@@ -63,7 +63,7 @@ func (d *logDir) replayJournal() error {
 	if r.writes > 0 {
 		d.Logger.Info("replayed the commit journal", "dir", d.Path, "frames", len(j.Frames), "writes", r.writes, "bytes", r.bytes)
 	}
-	return journal.Remove(fsys, place)
+	return journal.Remove(fsys, location)
 }
 
 // giveUpJournal starts without the records of a lost journal. Any log may then be short, which the broker must report.
@@ -72,7 +72,7 @@ func (d *logDir) giveUpJournal() error {
 	if err := d.noteJournalLost(); err != nil {
 		return err
 	}
-	return journal.RemoveLost(d.FS, d.journalPlace())
+	return journal.RemoveLost(d.FS, d.journalLocation())
 }
 
 // journalReplay is the state of one replay.

@@ -219,7 +219,7 @@ func journalDamageFinding(t testing.TB) error {
 	const logs, rounds = 3, 5
 	disk, each := unflushed(t, logs, rounds)
 	dir := "/data/" + journal.DirName
-	j, err := journal.Read(disk, journal.Place{LogDir: "/data"})
+	j, err := journal.Read(disk, journal.Location{LogDir: "/data"})
 	if err != nil || len(j.Frames) < 3 {
 		return fmt.Errorf("%d frames, %w", len(j.Frames), err)
 	}
@@ -355,7 +355,7 @@ func allThere(disk *vfs.Mem, logs, each int) error {
 // FuzzJournalFrame: a startup with any journal succeeds or returns an error.
 func FuzzJournalFrame(f *testing.F) {
 	disk, _ := unflushed(f, 3, 4)
-	j, err := journal.Read(disk, journal.Place{LogDir: "/data"})
+	j, err := journal.Read(disk, journal.Location{LogDir: "/data"})
 	if err != nil {
 		f.Fatal(err)
 	}

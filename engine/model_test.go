@@ -59,12 +59,12 @@ type walk struct {
 	live    map[TopicPartition]*modelPartition
 	deleted map[TopicPartition]*modelPartition
 	// mayFail is set once an injected error may have taken a directory offline.
-	mayFail   bool
-	away      bool // the journals are in a directory of their own
-	injected  int
-	serial    int
-	partition int32
-	story     []string
+	mayFail    bool
+	journalDir bool // the journals are in a directory of their own
+	injected   int
+	serial     int
+	partition  int32
+	story      []string
 }
 
 var modelDirs = []string{"/one", "/two"}
@@ -182,7 +182,7 @@ func (w *walk) open() (err error) {
 		JournalBytes: commit.MinJournalFiles * oneOf[int64](w, -1, 16<<10, 512<<10, 512<<10), SlowDevice: w.device.write,
 		mixRounds: func(commits int) int { return oneOf(w, 0, 0, w.rand.IntN(commits+1)) },
 	}
-	if w.away {
+	if w.journalDir {
 		cfg.JournalDir = "/journals"
 		if err := disk.MakeDirDurably(w.fault, cfg.JournalDir); err != nil {
 			return err
@@ -372,8 +372,8 @@ func (w *walk) step() error {
 // runWalk takes the walk of a seed. The error ends with the steps that led to it.
 func runWalk(t testing.TB, seed uint64) (err error) {
 	w := &walk{
-		away: seed%3 == 0,
-		t:    t, rand: rand.New(rand.NewPCG(seed, 2)), clock: newManualClock(), mem: vfs.NewMem(),
+		journalDir: seed%3 == 0,
+		t:          t, rand: rand.New(rand.NewPCG(seed, 2)), clock: newManualClock(), mem: vfs.NewMem(),
 		live: map[TopicPartition]*modelPartition{}, deleted: map[TopicPartition]*modelPartition{},
 	}
 	w.mem.SetClock(w.clock.Now)

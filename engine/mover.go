@@ -311,7 +311,7 @@ type FutureInfo struct {
 	Dir  string // the directory that the log moves to
 	Size int64  // bytes copied
 	// OffsetLag is the distance between the end of the copy and the end of the log. It is 0 until a log
-	// that is not loaded gets its turn.
+	// that is not loaded is not starved.
 	OffsetLag int64
 }
 

@@ -122,9 +122,9 @@ func TestAppendThatMayHang(t *testing.T) {
 		if _, err := l.AppendAsLeader(batchSpec{TS: 1}.Build(t), o); !errors.Is(err, tc.want) {
 			t.Errorf("%+v: %v", tc, err)
 		}
-		err := dirOf(l).InTurn(func() error { _, err := l.AppendAsLeader(batchSpec{TS: 1}.Build(t), o); return err })
+		err := dirOf(l).WithSlot(func() error { _, err := l.AppendAsLeader(batchSpec{TS: 1}.Build(t), o); return err })
 		if !errors.Is(err, ErrWouldBlock) {
-			t.Errorf("%+v, while no turn is free: %v", tc, err)
+			t.Errorf("%+v, while no slot is free: %v", tc, err)
 		}
 	}
 }

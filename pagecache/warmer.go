@@ -181,7 +181,7 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 	readers := w.streams.files[r.ID]
 	blind := len(readers) > 0 && readers[0].dev.blind()
 	w.mu.Unlock()
-	if !loading { // otherwise the range waits anyway, and a probe could start the kernel's read-ahead out of turn
+	if !loading { // otherwise the range waits anyway, and a probe could start the kernel's read-ahead before the pacing allows it
 		present, err = w.probe(&r, first, last)
 	}
 	evicted := false

@@ -40,14 +40,14 @@ func fileName(id [16]byte, i int) string { return fmt.Sprintf("frames-%x-%d", id
 // earlierFileName returns the name of file i of a journal without an anchor, as formats 1 to 8 have it.
 func earlierFileName(i int) string { return "journal-" + strconv.Itoa(i) }
 
-// Place says where a journal is.
-type Place struct {
-	LogDir string
-	Away   string // the directory for the frames if they are on another device, or ""
+// Location says where a journal is.
+type Location struct {
+	LogDir   string
+	FrameDir string // the directory for the frames if they are on another device, or ""
 }
 
-func (p Place) dir() string     { return filepath.Join(p.LogDir, DirName) }
-func (p Place) deleted() string { return filepath.Join(p.LogDir, DeletedDirName) }
+func (p Location) dir() string     { return filepath.Join(p.LogDir, DirName) }
+func (p Location) deleted() string { return filepath.Join(p.LogDir, DeletedDirName) }
 
 // Store is a journal that is in use.
 type Store struct {
@@ -63,7 +63,7 @@ type Store struct {
 
 // Create creates a journal whose first frame will be tail, with one file of the given size. A crash leaves the whole
 // journal or none. After an error, the caller must call Remove.
-func Create(fsys vfs.FS, p Place, id [16]byte, tail uint64, size int64) (s *Store, first vfs.File, err error) {
+func Create(fsys vfs.FS, p Location, id [16]byte, tail uint64, size int64) (s *Store, first vfs.File, err error) {
 	s = &Store{ID: id, fs: fsys, frameDir: p.deleted()}
 	if err := s.prepare(p, tail); err != nil {
 		s.Close()
@@ -80,14 +80,14 @@ func Create(fsys vfs.FS, p Place, id [16]byte, tail uint64, size int64) (s *Stor
 		s.Close()
 		return nil, nil, errors.Join(err, first.Close())
 	}
-	if p.Away == "" {
+	if p.FrameDir == "" {
 		s.frameDir = p.dir()
 	}
 	return s, first, nil
 }
 
 // prepare creates the directories and the small files, under the name DeletedDirName.
-func (s *Store) prepare(p Place, tail uint64) (err error) {
+func (s *Store) prepare(p Location, tail uint64) (err error) {
 	dir := p.deleted()
 	if err := errors.Join(s.fs.RemoveAll(dir), s.fs.MkdirAll(dir)); err != nil {
 		return err
@@ -101,20 +101,20 @@ func (s *Store) prepare(p Place, tail uint64) (err error) {
 	// Earlier releases would find no frames, and lose their records. This makes them report a missing frame.
 	guard := make([]byte, BlockBytes)
 	(&Frame{Seq: 2, Tail: 1}).encode(guard)
-	if err := vfs.ReplaceFileDurably(s.fs, dir, filepath.Join(dir, earlierFileName(0)), guard); err != nil || p.Away == "" {
+	if err := vfs.ReplaceFileDurably(s.fs, dir, filepath.Join(dir, earlierFileName(0)), guard); err != nil || p.FrameDir == "" {
 		return err
 	}
-	if err := vfs.ReplaceFileDurably(s.fs, dir, filepath.Join(dir, locationFile), []byte(p.Away)); err != nil {
+	if err := vfs.ReplaceFileDurably(s.fs, dir, filepath.Join(dir, locationFile), []byte(p.FrameDir)); err != nil {
 		return err
 	}
 	if err := s.fs.SyncDir(p.LogDir); err != nil { // first, so that no crash leaves frames that nothing explains
 		return err
 	}
-	s.frameDir = p.Away
-	if err := s.fs.MkdirAll(p.Away); err != nil {
+	s.frameDir = p.FrameDir
+	if err := s.fs.MkdirAll(p.FrameDir); err != nil {
 		return err
 	}
-	return syncDir(s.fs, filepath.Dir(p.Away))
+	return syncDir(s.fs, filepath.Dir(p.FrameDir))
 }
 
 func syncDir(fsys vfs.FS, dir string) error {
@@ -173,14 +173,14 @@ func (s *Store) Close() {
 
 // Remove deletes a journal. It renames the directory first, so that the deletion is atomic across a crash. That
 // directory stays if the frames are on another device and cannot be deleted, so that a later call finishes the work.
-func Remove(fsys vfs.FS, p Place) error { return remove(fsys, p, p.dir()) }
+func Remove(fsys vfs.FS, p Location) error { return remove(fsys, p, p.dir()) }
 
 // RemoveLost deletes a journal that the operator has given up.
-func RemoveLost(fsys vfs.FS, p Place) error {
+func RemoveLost(fsys vfs.FS, p Location) error {
 	return remove(fsys, p, filepath.Join(p.LogDir, LostDirName))
 }
 
-func remove(fsys vfs.FS, p Place, dir string) error {
+func remove(fsys vfs.FS, p Location, dir string) error {
 	found, err := exists(fsys, dir)
 	if found {
 		if err = fsys.RemoveAll(p.deleted()); err == nil {
@@ -193,7 +193,7 @@ func remove(fsys vfs.FS, p Place, dir string) error {
 	if err != nil {
 		return err
 	}
-	if p.Away == "" || errors.Join(fsys.RemoveAll(p.Away), fsys.SyncDir(filepath.Dir(p.Away))) == nil {
+	if p.FrameDir == "" || errors.Join(fsys.RemoveAll(p.FrameDir), fsys.SyncDir(filepath.Dir(p.FrameDir))) == nil {
 		return fsys.RemoveAll(p.deleted())
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 
 const testFileBytes = 4 * BlockBytes
 
-var here = Place{LogDir: "/data"}
+var here = Location{LogDir: "/data"}
 
 // writeFrames creates a journal in /data. Frame n, from 1 to count, holds the text "frame n" of the segment t-0.
 func writeFrames(t testing.TB, count uint64) *vfs.Mem {

@@ -35,21 +35,21 @@ type Contents struct {
 	Torn uint64
 }
 
-// Locate returns the place in which a log directory's journal was created. Only a reader may trust it: a copy of
+// Locate returns the location in which a log directory's journal was created. Only a reader may trust it: a copy of
 // the log directory names the frames of the original.
-func Locate(fsys vfs.FS, logDir string) (Place, error) {
+func Locate(fsys vfs.FS, logDir string) (Location, error) {
 	const maxPath = 4096
-	away, err := vfs.ReadFile(fsys, filepath.Join(logDir, DirName, locationFile), maxPath)
+	frameDir, err := vfs.ReadFile(fsys, filepath.Join(logDir, DirName, locationFile), maxPath)
 	if vfs.IsNotExist(err) {
 		err = nil
 	}
-	return Place{logDir, string(away)}, err
+	return Location{logDir, string(frameDir)}, err
 }
 
 // Read reads a log directory's journal, if there is one. Rounds finish in the order of their frames, so the journal
 // ends at the first frame that is missing or invalid. That causes ErrCorrupt if the anchor or a later frame shows that
 // it was durable. Payloads are read once, to verify their checksums.
-func Read(fsys vfs.FS, p Place) (j Contents, err error) {
+func Read(fsys vfs.FS, p Location) (j Contents, err error) {
 	if j, err = find(fsys, p); err != nil || !j.Found {
 		return j, err
 	}
@@ -70,17 +70,17 @@ func Read(fsys vfs.FS, p Place) (j Contents, err error) {
 }
 
 // find looks for the directories of a journal, and checks that they belong together.
-func find(fsys vfs.FS, p Place) (j Contents, err error) {
+func find(fsys vfs.FS, p Location) (j Contents, err error) {
 	var errs [5]error
-	var away bool
-	var was Place
+	var hasFrameDir bool
+	var was Location
 	j.Dir = p.dir()
 	j.Found, errs[0] = exists(fsys, p.dir())
 	j.Deleting, errs[1] = exists(fsys, p.deleted())
 	j.Lost, errs[2] = exists(fsys, filepath.Join(p.LogDir, LostDirName))
 	was, errs[3] = Locate(fsys, p.LogDir)
-	if p.Away != "" {
-		away, errs[4] = exists(fsys, p.Away)
+	if p.FrameDir != "" {
+		hasFrameDir, errs[4] = exists(fsys, p.FrameDir)
 	}
 	j.Deleting = j.Deleting && !j.Found
 	switch err := errors.Join(errs[:]...); {
@@ -88,13 +88,13 @@ func find(fsys vfs.FS, p Place) (j Contents, err error) {
 		return j, err
 	case j.Found && j.Lost:
 		return j, fmt.Errorf("%s has both %s and %s: remove the one that is not needed", p.LogDir, DirName, LostDirName)
-	case was.Away != "" && p.Away == "":
-		return j, fmt.Errorf("%w: the frames are in %s, but log.journal.dir is not set", ondisk.ErrCorrupt, was.Away)
-	case was.Away != "":
-		j.Dir = p.Away
-	case away && !j.Deleting && !j.Lost:
+	case was.FrameDir != "" && p.FrameDir == "":
+		return j, fmt.Errorf("%w: the frames are in %s, but log.journal.dir is not set", ondisk.ErrCorrupt, was.FrameDir)
+	case was.FrameDir != "":
+		j.Dir = p.FrameDir
+	case hasFrameDir && !j.Deleting && !j.Lost:
 		return j, fmt.Errorf("%w: %s belongs to another copy of the log directory, which may be newer, or was left on a failed disk",
-			ondisk.ErrCorrupt, p.Away)
+			ondisk.ErrCorrupt, p.FrameDir)
 	}
 	return j, nil
 }

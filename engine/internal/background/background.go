@@ -11,8 +11,8 @@ import (
 // Runner decides where and when background work runs.
 type Runner interface {
 	NewGroup() Group
-	// NewLoop returns a loop that calls turn after each Wake, again and again until it returns false.
-	NewLoop(turn func() (more bool)) Loop
+	// NewLoop returns a loop that calls step after each Wake, again and again until it returns false.
+	NewLoop(step func() (more bool)) Loop
 	// Threads returns how many goroutines may share a job that could use the wanted number.
 	Threads(wanted int) int
 	// Sleep waits for something outside the process, which follows no injected clock.
@@ -25,11 +25,11 @@ type Group interface {
 	Wait()
 }
 
-// Loop runs one turn at a time, from Start until Stop.
+// Loop runs one step at a time, from Start until Stop.
 type Loop interface {
-	// Go runs I/O that a turn leaves in flight.
+	// Go runs I/O that a step leaves in flight.
 	Go(f func())
-	// Wait returns when the functions of Go have returned. No turn may run meanwhile.
+	// Wait returns when the functions of Go have returned. No step may run meanwhile.
 	Wait()
 	// Complete must be called before waiting for that I/O. If no other goroutine will do it, the caller does.
 	Complete()
@@ -40,7 +40,7 @@ type Loop interface {
 	Wake()
 	// Drive must be called before waiting for the loop's work. If no other goroutine will do that work, the caller does it.
 	Drive()
-	// Stop waits for the current turn. It may be called again, and without Start.
+	// Stop waits for the current step. It may be called again, and without Start.
 	Stop()
 }
 
@@ -51,8 +51,8 @@ type Goroutines struct{}
 func (Goroutines) NewGroup() Group { return new(sync.WaitGroup) }
 
 // NewLoop implements Runner.
-func (Goroutines) NewLoop(turn func() bool) Loop {
-	return &loop{turn: turn, wake: make(chan struct{}, 1)}
+func (Goroutines) NewLoop(step func() bool) Loop {
+	return &loop{step: step, wake: make(chan struct{}, 1)}
 }
 
 // Threads implements Runner.
@@ -62,7 +62,7 @@ func (Goroutines) Threads(wanted int) int { return wanted }
 func (Goroutines) Sleep(d time.Duration) { time.Sleep(d) }
 
 type loop struct {
-	turn    func() bool
+	step    func() bool
 	wake    chan struct{}
 	stopped atomic.Bool
 	running sync.WaitGroup
@@ -72,7 +72,7 @@ type loop struct {
 func (l *loop) Start() {
 	l.running.Go(func() {
 		for !l.stopped.Load() {
-			if !l.turn() {
+			if !l.step() {
 				<-l.wake
 			}
 		}

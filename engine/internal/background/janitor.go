@@ -52,7 +52,7 @@ func (h *taskHeap) Pop() any {
 // NewJanitor returns a janitor that collects tasks until Start.
 func NewJanitor(r Runner, c clock.Clock) *Janitor {
 	j := &Janitor{clock: c, cancel: func() {}}
-	j.loop = r.NewLoop(j.turn)
+	j.loop = r.NewLoop(j.step)
 	return j
 }
 
@@ -99,7 +99,7 @@ func (j *Janitor) Coalesce(d time.Duration, f func()) (schedule func()) {
 	}
 }
 
-func (j *Janitor) turn() bool {
+func (j *Janitor) step() bool {
 	f := j.next()
 	if f != nil {
 		f()

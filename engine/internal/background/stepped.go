@@ -19,27 +19,27 @@ type Stepped struct {
 
 	posted atomic.Bool // Executor has a Step that has not ended
 	woken  atomic.Bool // work has come since the last Step began
-	mu     sync.Mutex  // guards turns, and the functions of all groups
-	turns  []func() bool
+	mu     sync.Mutex  // guards steps, and the functions of all groups
+	steps  []func() bool
 }
 
 // Step runs all work that is due.
 func (s *Stepped) Step() {
 	for more := true; more; {
 		s.mu.Lock()
-		turns := s.turns
+		steps := s.steps
 		s.mu.Unlock()
 		more = false
-		for _, turn := range turns {
-			more = turn() || more
+		for _, step := range steps {
+			more = step() || more
 		}
 	}
 }
 
-func (s *Stepped) add(turn func() bool) {
+func (s *Stepped) add(step func() bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.turns = append(s.turns, turn)
+	s.steps = append(s.steps, step)
 }
 
 func (s *Stepped) stepLater() {
@@ -67,10 +67,10 @@ func (s *Stepped) newGroup(schedule func(func())) *steppedGroup {
 }
 
 // NewLoop implements Runner.
-func (s *Stepped) NewLoop(turn func() bool) Loop {
+func (s *Stepped) NewLoop(step func() bool) Loop {
 	l := &steppedLoop{steppedGroup: s.newGroup(s.InFlight)}
-	l.turn = func() bool { return l.running.Load() && turn() }
-	s.add(l.turn)
+	l.step = func() bool { return l.running.Load() && step() }
+	s.add(l.step)
 	return l
 }
 
@@ -117,7 +117,7 @@ func (g *steppedGroup) run(match func(*func()) bool) bool {
 
 type steppedLoop struct {
 	*steppedGroup
-	turn    func() bool
+	step    func() bool
 	running atomic.Bool
 	event   *steppedEventLoop // nil until it is needed
 }
@@ -139,7 +139,7 @@ func (l *steppedLoop) Start() {
 func (l *steppedLoop) Wake() { l.s.stepLater() }
 
 func (l *steppedLoop) Drive() {
-	for l.turn() || l.runOldest() || (l.event != nil && l.event.work.runOldest()) {
+	for l.step() || l.runOldest() || (l.event != nil && l.event.work.runOldest()) {
 	}
 }
 

@@ -67,7 +67,7 @@ func newEmptyBench(t *testing.T, fsys vfs.FS, logs int, journalBytes int64) *ben
 		Device: diskpolicy.NewSampler(env.Clock.Now), EventLoops: true,
 		SyncThreads: 1, Threads: func(int) int { return 1 }, OnFailed: func(error) {},
 		JournalBytes: journalBytes, JournalAfter: 1, Crowded: func(int) bool { return false },
-		JournalPlace: func() journal.Place { return journal.Place{LogDir: "/data"} }, NewID: func() [16]byte { return [16]byte{2} },
+		JournalLocation: func() journal.Location { return journal.Location{LogDir: "/data"} }, NewID: func() [16]byte { return [16]byte{2} },
 	})
 	b.Start()
 	pool := segment.NewPool(env.FS, logs, 0, b.NewGroup().Go)

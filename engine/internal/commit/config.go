@@ -33,9 +33,9 @@ type Config struct {
 	Crowded func(segments int) bool
 	// JournalDir is the directory on another device that holds the frames, or "".
 	JournalDir string
-	// JournalPlace and NewID are called for each new journal.
-	JournalPlace func() journal.Place
-	NewID        func() [16]byte
+	// JournalLocation and NewID are called for each new journal.
+	JournalLocation func() journal.Location
+	NewID           func() [16]byte
 }
 
 // MinJournalBytes is the size of the smallest journal.

@@ -87,7 +87,7 @@ func newCommitJournal(d *disk.Dir, cfg *Config, onBroken func()) *commitJournal 
 	j := &commitJournal{d: d, cfg: cfg, onBroken: onBroken, fileBytes: limit / n / journal.BlockBytes * journal.BlockBytes, tail: 1}
 	j.maxFiles = cmp.Or(cfg.JournalFiles, int(n))
 	j.device = cfg.Device
-	if j.isAway() {
+	if j.onOtherDevice() {
 		j.device = diskpolicy.NewJournalSampler(d.Clock.Now)
 	}
 	return j
@@ -98,8 +98,8 @@ func (j *commitJournal) enabled() bool {
 	return j.cfg.JournalBytes >= MinJournalBytes && !j.failed.Load()
 }
 
-// isAway reports whether the frames are on another device.
-func (j *commitJournal) isAway() bool { return j.cfg.JournalDir != "" }
+// onOtherDevice reports whether the frames are on another device.
+func (j *commitJournal) onOtherDevice() bool { return j.cfg.JournalDir != "" }
 
 func (j *commitJournal) maxFrame() int64 { return min(maxJournalFrame, j.fileBytes) }
 

@@ -30,7 +30,7 @@ type keeper struct {
 
 func newKeeper(j *commitJournal) *keeper {
 	k := &keeper{d: j.d, j: j}
-	k.loop = j.d.Runner.NewLoop(k.turn)
+	k.loop = j.d.Runner.NewLoop(k.step)
 	return k
 }
 
@@ -46,8 +46,8 @@ func (k *keeper) missed(syncs int) {
 	}
 }
 
-// turn does one step that is due. It returns false if there was none.
-func (k *keeper) turn() bool {
+// step does one step that is due. It returns false if there was none.
+func (k *keeper) step() bool {
 	if k.d.Offline() != nil {
 		return false
 	}
@@ -152,12 +152,12 @@ func (k *keeper) createFile() {
 		file.f, err = store.CreateFile(i, j.fileBytes)
 	} else if err = k.removeFiles(); err == nil {
 		k.onDisk = true
-		if store, file.f, err = journal.Create(d.FS, j.cfg.JournalPlace(), j.cfg.NewID(), tail, j.fileBytes); err != nil {
+		if store, file.f, err = journal.Create(d.FS, j.cfg.JournalLocation(), j.cfg.NewID(), tail, j.fileBytes); err != nil {
 			_ = k.removeFiles() // otherwise the next attempt or the shutdown does it
 		}
 	}
 	if err != nil {
-		if !vfs.IsExhausted(err) && !j.giveUp(err, j.isAway()) {
+		if !vfs.IsExhausted(err) && !j.giveUp(err, j.onOtherDevice()) {
 			_ = d.Fail(fmt.Errorf("creation of the commit journal: %w", err)) // appends get the error
 		}
 		return
@@ -172,7 +172,7 @@ func (k *keeper) createFile() {
 // which has its own warning. work is held.
 func (k *keeper) hasRoom(files int64) bool {
 	d, j, cfg := k.d, k.j, k.j.cfg
-	if !j.isAway() {
+	if !j.onOtherDevice() {
 		free, total, err := d.FS.FreeBytes(d.Path)
 		return err == nil && free-files*j.fileBytes >= d.Reserve(total)
 	}
@@ -232,7 +232,7 @@ func (k *keeper) dropJournal() error {
 // removeFiles deletes the journal's files, if there may be any. work is held.
 func (k *keeper) removeFiles() (err error) {
 	if k.onDisk {
-		err = journal.Remove(k.d.FS, k.j.cfg.JournalPlace())
+		err = journal.Remove(k.d.FS, k.j.cfg.JournalLocation())
 		k.onDisk = err != nil
 	}
 	return err

@@ -58,7 +58,7 @@ func (k *keeper) wipe() bool {
 	if file == nil {
 		return false
 	}
-	if err := journal.Zero(file.f, j.fileBytes); err != nil && !j.giveUp(err, j.isAway()) {
+	if err := journal.Zero(file.f, j.fileBytes); err != nil && !j.giveUp(err, j.onOtherDevice()) {
 		_ = k.d.Fail(fmt.Errorf("renewal of the commit journal: %w", err)) // appends get the error
 	}
 	j.mu.Lock()

@@ -22,7 +22,7 @@ const copyBytesPerAppend = 8 << 10
 // syncsSaved returns how many syncs the round saves by journaling the commit, or 0 if it should not be journaled.
 func (c *part) syncsSaved(j *commitJournal, p diskpolicy.Policy, syncsAnyway bool) (syncs int) {
 	if c.err != nil || len(c.ranges) == 0 || c.suspended || len(filepath.Base(c.dir)) > journal.MaxNameBytes ||
-		j.isAway() && c.log.owner.NeedsOwnDevice() {
+		j.onOtherDevice() && c.log.owner.NeedsOwnDevice() {
 		return 0
 	}
 	if syncs = c.syncs(); !p.WorthJournaling(syncs, c.bytes(), syncsAnyway) {
@@ -45,7 +45,7 @@ func (r *round) choose() {
 			m.wanted, saved, bytes = true, saved+n, bytes+m.bytes()
 		}
 	}
-	if ready && !j.isAway() { // otherwise no device writes a byte twice
+	if ready && !j.onOtherDevice() { // otherwise no device writes a byte twice
 		spent, spentBytes := r.spend()
 		saved, bytes = saved-spent, bytes-spentBytes
 	}
@@ -204,7 +204,7 @@ func (r *round) confirm() error {
 	if err := c.dir.Offline(); err != nil { // an earlier frame may be missing
 		return err
 	}
-	if r.writeErr != nil && !j.giveUp(r.writeErr, j.isAway() && !errors.Is(r.writeErr, journal.ErrSegmentRead)) {
+	if r.writeErr != nil && !j.giveUp(r.writeErr, j.onOtherDevice() && !errors.Is(r.writeErr, journal.ErrSegmentRead)) {
 		return fmt.Errorf("commit journal: %w", r.writeErr)
 	}
 	if j.broken.Load() && (r.writeErr != nil || !planted.Is(planted.GapIgnored)) { // also by an earlier frame, at which a replay would stop

@@ -10,40 +10,40 @@ import (
 // When one of several disks hangs, the logs on the others must stay in service. So no thread that serves all of
 // them may wait for an isolated directory without a bound:
 //
-//   - An event loop appends only if another thread can take it over, because even a write to the page cache waits for a frozen
+//   - An event loop appends only in an attempt (place.InAttempt), because even a write to the page cache waits for a frozen
 //     file system.
-//   - Only WatchConfig.Writers callers append at a time. The others wait for their turn while the disk makes
-//     progress, and are rejected when it makes none.
+//   - An append needs one of WatchConfig.Writers slots. A worker waits for a slot while the disk makes progress, and is
+//     rejected when it makes none.
 //   - The thread that applies metadata defers its changes while the disk makes no progress (changes.go).
 
 // isolation is the state of an isolated directory.
 type isolation struct {
-	turns  chan struct{} // has an element for each writer; nil if the directory is not isolated
+	slots  chan struct{} // has an element for each writer; nil if the directory is not isolated
 	writes PendingIO
 }
 
 // Isolated reports whether these rules apply.
-func (d *Dir) Isolated() bool { return d.isolation.turns != nil }
+func (d *Dir) Isolated() bool { return d.isolation.slots != nil }
 
 // isolationPoll is how often a caller that waits for an isolated directory checks whether it hangs.
 const isolationPoll = 10 * time.Millisecond
 
-// InTurn runs write, which may wait for the disk, unless the directory is isolated and hangs.
-func (d *Dir) InTurn(write func() error) error {
+// WithSlot runs write, which may wait for the disk. In an isolated directory it first waits for a slot, and fails if the disk hangs.
+func (d *Dir) WithSlot(write func() error) error {
 	if !d.Isolated() {
 		return write()
 	}
-	if err := d.awaitTurn(); err != nil {
+	if err := d.awaitSlot(); err != nil {
 		return err
 	}
-	defer d.EndTurn()
+	defer d.ReleaseSlot()
 	return write()
 }
 
-// TryTurn takes a turn of an isolated directory if one is free. The caller must then call EndTurn.
-func (d *Dir) TryTurn() bool {
+// TrySlot takes a slot of an isolated directory if one is free. The caller must then call ReleaseSlot.
+func (d *Dir) TrySlot() bool {
 	select {
-	case d.isolation.turns <- struct{}{}:
+	case d.isolation.slots <- struct{}{}:
 		d.isolation.writes.Begin()
 		return true
 	default:
@@ -51,21 +51,21 @@ func (d *Dir) TryTurn() bool {
 	}
 }
 
-// EndTurn gives a turn back.
-func (d *Dir) EndTurn() {
+// ReleaseSlot gives a slot back.
+func (d *Dir) ReleaseSlot() {
 	d.isolation.writes.End()
-	<-d.isolation.turns
+	<-d.isolation.slots
 }
 
-func (d *Dir) awaitTurn() error {
-	if d.TryTurn() {
+func (d *Dir) awaitSlot() error {
+	if d.TrySlot() {
 		return nil
 	}
 	poll := time.NewTicker(isolationPoll)
 	defer poll.Stop()
 	for d.isolation.writes.Wait() < d.watch.cfg.Timeout/stallTicks {
 		select {
-		case d.isolation.turns <- struct{}{}:
+		case d.isolation.slots <- struct{}{}:
 			d.isolation.writes.Begin()
 			return nil
 		case <-poll.C:

@@ -53,7 +53,7 @@ type WatchConfig struct {
 	Timeout time.Duration
 	// WhenIdle probes also while no append, commit or change is pending.
 	WhenIdle bool
-	// Writers, if positive, isolates the directory, and limits the callers in InTurn.
+	// Writers, if positive, isolates the directory, and limits the callers in WithSlot.
 	Writers int
 	// OnStalled is called several times in each Timeout while the directory is stalled.
 	OnStalled func()
@@ -66,7 +66,7 @@ type WatchConfig struct {
 // Watch starts the probes. Call it before the first append.
 func (d *Dir) Watch(cfg WatchConfig) {
 	if cfg.Writers > 0 {
-		d.isolation.turns = make(chan struct{}, cfg.Writers)
+		d.isolation.slots = make(chan struct{}, cfg.Writers)
 	}
 	d.watch.mu.Lock()
 	defer d.watch.mu.Unlock()

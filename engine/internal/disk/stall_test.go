@@ -56,12 +56,12 @@ func TestPauseOfTheProcessIsNoStall(t *testing.T) {
 func TestWritersDoNotQueueBehindAHungWrite(t *testing.T) {
 	d := watchedDir(t, false)
 	write := func() error { return nil }
-	must(t, d.InTurn(func() error {
+	must(t, d.WithSlot(func() error {
 		d.clock.Advance(time.Second)
-		if err := d.InTurn(write); !errors.Is(err, ondisk.ErrStorage) {
+		if err := d.WithSlot(write); !errors.Is(err, ondisk.ErrStorage) {
 			t.Errorf("the second writer got %v", err)
 		}
 		return nil
 	}))
-	must(t, d.InTurn(write))
+	must(t, d.WithSlot(write))
 }

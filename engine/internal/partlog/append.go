@@ -111,7 +111,7 @@ func (a *leaderAppend) run(b []byte) (AppendInfo, error) {
 	d.Appends.Begin()
 	defer d.Appends.End()
 	if !open {
-		if err := d.InTurn(l.prepareForAppends); err != nil {
+		if err := d.WithSlot(l.prepareForAppends); err != nil {
 			return AppendInfo{}, err
 		}
 	}
@@ -125,7 +125,7 @@ func (a *leaderAppend) run(b []byte) (AppendInfo, error) {
 	case reason != notBlocked && a.NoWait:
 		err = l.wouldBlock(reason)
 	case reason != notBlocked:
-		err = l.dir().InTurn(a.appendBlocking)
+		err = l.dir().WithSlot(a.appendBlocking)
 	}
 	if err != nil {
 		return AppendInfo{}, err
@@ -154,10 +154,10 @@ func (a *leaderAppend) tryAppend() (blockReason, error) {
 	case d.Isolated() && !a.NoWait:
 		return blockedByIsolation, nil
 	case d.Isolated() && a.MayHang:
-		if !d.TryTurn() {
+		if !d.TrySlot() {
 			return blockedByLock, nil
 		}
-		defer d.EndTurn()
+		defer d.ReleaseSlot()
 	}
 	if !a.NoWait {
 		l.appendMu.LockBriefly()

@@ -21,10 +21,10 @@ func (d *logDir) journalDir() string {
 	return d.m.cfg.JournalDir
 }
 
-func (d *logDir) journalPlace() journal.Place {
-	p := journal.Place{LogDir: d.Path}
+func (d *logDir) journalLocation() journal.Location {
+	p := journal.Location{LogDir: d.Path}
 	if d.journalDir() != "" {
-		p.Away = filepath.Join(d.m.cfg.JournalDir, ondisk.UUIDText(d.meta.DirectoryID))
+		p.FrameDir = filepath.Join(d.m.cfg.JournalDir, ondisk.UUIDText(d.meta.DirectoryID))
 	}
 	return p
 }
@@ -35,7 +35,7 @@ func (m *LogManager) lockJournals() error {
 		if d.Offline() != nil || d.journalDir() == "" {
 			continue
 		}
-		path := d.journalPlace().Away + ondisk.LockFile
+		path := d.journalLocation().FrameDir + ondisk.LockFile
 		lock, err := m.fs.Lock(path)
 		switch {
 		case errors.Is(err, vfs.ErrLocked):
