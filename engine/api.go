@@ -5,6 +5,7 @@ import (
 	"kserver/engine/internal/cleaner"
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/scrub"
 	"kserver/engine/internal/upload"
 )
@@ -42,6 +43,16 @@ type (
 	Truncation    = partlog.Truncation
 	LogStart      = partlog.LogStart
 	Completeness  = partlog.Completeness
+)
+
+// Place says where a caller runs. A call that needs more than its place allows returns ErrWouldBlock.
+type Place = place.Place
+
+// The places.
+const (
+	OnWorker  = place.OnWorker
+	OnLoop    = place.OnLoop
+	InAttempt = place.InAttempt
 )
 
 // The origins of an append, the size of a commit group, and the states of Completeness.
@@ -105,5 +116,6 @@ var (
 	ErrFencedEpoch                  = partlog.ErrFencedEpoch
 	ErrUnexpectedOffset             = partlog.ErrUnexpectedOffset
 	ErrCostly                       = partlog.ErrCostly
+	ErrMayHang                      = partlog.ErrMayHang
 	ErrWouldBlock                   = partlog.ErrWouldBlock
 )

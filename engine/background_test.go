@@ -12,6 +12,7 @@ import (
 	"kserver/engine/internal/compact"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
@@ -121,7 +122,7 @@ func TestAppendsDoNotWaitForTheSyncsOfRetention(t *testing.T) {
 	watch = func() {
 		fsys.once(vfs.OpSyncDir, testTP.String(), func() {
 			// An append at a wrong offset is rejected once it has the lock.
-			_, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1, NoWait: true, AtOffset: new(int64)})
+			_, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{LeaderEpoch: 1, Place: place.OnLoop, AtOffset: new(int64)})
 			free = append(free, errors.Is(err, ErrUnexpectedOffset))
 			watch()
 		})

@@ -254,7 +254,7 @@ func (w *world) step() {
 		return
 	}
 	for more := true; more; {
-		more = w.m.dirs[0].Committer.Turn()
+		more = w.m.dirs[0].Committer.RunRound()
 		w.m.dirs[0].Committer.Exclude()() // completes a round that is in flight
 	}
 }

@@ -81,7 +81,7 @@ func (d *slowDevice) beginRounds(t testing.TB, logs []*Log, n int) {
 			appendBatch(t, l, batchSpec{Value: "overlapped"})
 		}
 		before := len(d.held)
-		if dirOf(logs[0]).Committer.Turn(); len(d.held) == before {
+		if dirOf(logs[0]).Committer.RunRound(); len(d.held) == before {
 			t.Fatal("the round cannot be overlapped")
 		}
 	}
@@ -208,7 +208,7 @@ func TestLargeRoundsStayInTheJournal(t *testing.T) {
 			appendBatch(t, l, batchSpec{PadBytes: 2 << 10})
 		}
 		before := m.Dirs()[0].Commits
-		m.dirs[0].Committer.Turn() // without the keeper
+		m.dirs[0].Committer.RunRound() // without the keeper
 		now := m.Dirs()[0].Commits
 		if frames := now.Journal.Rounds - before.Journal.Rounds; frames < 3 || now.Files-before.Files != frames {
 			t.Fatalf("%d frames, %d files", frames, now.Files-before.Files)

@@ -12,6 +12,7 @@ import (
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/place"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -264,7 +265,7 @@ func (r *journalReplay) rewrite(f vfs.File, path string, b []byte, position int6
 		}
 		r.uncached[path] = true
 	}
-	if stored := make([]byte, len(b)); ondisk.ReadFull(f, stored, position, false) == nil && bytes.Equal(stored, b) {
+	if stored := make([]byte, len(b)); ondisk.ReadFull(f, stored, position, place.OnWorker) == nil && bytes.Equal(stored, b) {
 		return nil
 	}
 	_, err := f.WriteAt(b, position)

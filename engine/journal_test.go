@@ -469,7 +469,7 @@ func TestRenewalKeepsTheJournalInUse(t *testing.T) {
 		for _, l := range logs[:50] {
 			appendBatch(t, l, batchSpec{})
 		}
-		c.Turn()
+		c.RunRound()
 	}
 	fsys.once(vfs.OpSync, "j-99/"+ondisk.OffsetFileName(0)+".log", round)
 	c.Renew()

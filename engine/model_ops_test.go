@@ -10,6 +10,7 @@ import (
 
 	"kserver/diskpolicy"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -169,9 +170,9 @@ func (w *walk) appendAsFollower(l *Log, p *modelPartition) error {
 	var g CommitGroup
 	defer g.CommitOn(nil)
 	batches := append(first, w.batch(p, first.NextOffset()+oneOf[int64](w, 0, 0, 3))...)
-	_, err := g.TryAppendAsFollower(l, batches, p.epoch)
+	_, err := g.AppendAsFollower(place.OnLoop, l, batches, p.epoch)
 	if errors.Is(err, ErrWouldBlock) {
-		_, err = g.AppendAsFollower(l, batches, p.epoch)
+		_, err = g.AppendAsFollower(place.OnWorker, l, batches, p.epoch)
 	}
 	return w.appended(l, p, err)
 }
@@ -179,7 +180,7 @@ func (w *walk) appendAsFollower(l *Log, p *modelPartition) error {
 // commit runs the commit rounds, and the keeper only now and then, so that the journal fills up.
 func (w *walk) commit(l *Log, _ *modelPartition) error {
 	for _, d := range w.m.dirs {
-		d.Committer.Turn()
+		d.Committer.RunRound()
 	}
 	if w.m.cfg.JournalBytes > 0 && dirOf(l).Committer.Stats().Journal.Size == 0 {
 		w.m.Step()
@@ -192,7 +193,7 @@ func (w *walk) overlap(l *Log, p *modelPartition) (err error) {
 	w.device.holds = true
 	for rounds := 0; err == nil && len(w.device.held) == rounds; rounds++ {
 		err = w.appendAsLeader(l, p)
-		dirOf(l).Committer.Turn()
+		dirOf(l).Committer.RunRound()
 	}
 	w.device.release(w.rand)
 	return err

@@ -310,8 +310,8 @@ type FutureInfo struct {
 	TopicPartition
 	Dir  string // the directory that the log moves to
 	Size int64  // bytes copied
-	// OffsetLag is the distance between the end of the copy and the end of the log. It is 0 until a log
-	// that is not loaded is not starved.
+	// OffsetLag is the distance between the end of the copy and the end of the log. It is 0 until the
+	// mover has loaded the log.
 	OffsetLag int64
 }
 

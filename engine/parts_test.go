@@ -93,16 +93,16 @@ func TestColdRangeIsWarmed(t *testing.T) {
 	}
 }
 
-func TestReadNoWaitOnTail(t *testing.T) {
+func TestReadOnLoopOnTail(t *testing.T) {
 	m := openManager(t, Config{Dirs: []string{t.TempDir()}})
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
-	if _, err := l.ReadNoWait(0, 100, 1, true); err != ErrWouldBlock {
+	if _, err := l.ReadOnLoop(0, 100, 1, true); err != ErrWouldBlock {
 		t.Fatalf("a log that was not opened: %v", err)
 	}
 	for i := range 30 {
 		end := appendBatch(t, l, batchSpec{Value: fmt.Sprint(i)}).LastOffset + 1
-		info, err := l.ReadNoWait(end-1, 1<<20, end, true)
+		info, err := l.ReadOnLoop(end-1, 1<<20, end, true)
 		if err != nil || info.Range == nil || info.StartOffset != end-1 {
 			t.Fatalf("%+v, %v", info, err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -57,7 +58,7 @@ func indexedPosition(fsys vfs.FS, prefix string, relative int64) int64 {
 // that batch and its successors below end, up to the first one that cannot be read.
 func readIntact(f vfs.File, position, size, offset, end int64, maxBytes int) (batches []byte) {
 	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
+	w.Open(f, size, place.OnWorker)
 	defer w.Close()
 	for len(batches) < maxBytes {
 		at, _, err := w.At(position)

@@ -101,7 +101,7 @@ func TestStall(t *testing.T) {
 	})
 }
 
-// Only a caller that may hang writes to an isolated directory with NoWait, and never to a coordinator's log.
+// A loop writes to an isolated directory only in an attempt, and never to a coordinator's log.
 func TestAppendThatMayHang(t *testing.T) {
 	m, err := OpenLogManager(Config{
 		Dirs: []string{"/a", "/b"}, MetadataDir: "/m", FS: vfs.NewMem(), StallTimeout: time.Hour, Stepped: true,
@@ -112,13 +112,13 @@ func TestAppendThatMayHang(t *testing.T) {
 	}
 	defer m.Close()
 	for i, tc := range []struct {
-		topic   string
-		mayHang bool
-		want    error
-	}{{"t", true, nil}, {"t", false, ErrWouldBlock}, {"internal", true, ErrWouldBlock}} {
+		topic string
+		place Place
+		want  error
+	}{{"t", InAttempt, nil}, {"t", OnLoop, ErrWouldBlock}, {"internal", InAttempt, ErrWouldBlock}} {
 		l := create(t, m, TopicPartition{Topic: tc.topic, Partition: int32(i)}, DefaultLogConfig())
 		appendBatch(t, l, batchSpec{TS: 1})
-		o := AppendOptions{LeaderEpoch: l.LatestEpoch(), NoWait: true, MayHang: tc.mayHang}
+		o := AppendOptions{LeaderEpoch: l.LatestEpoch(), Place: tc.place}
 		if _, err := l.AppendAsLeader(batchSpec{TS: 1}.Build(t), o); !errors.Is(err, tc.want) {
 			t.Errorf("%+v: %v", tc, err)
 		}

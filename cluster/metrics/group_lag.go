@@ -16,6 +16,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/internal/lag"
 )
 
@@ -240,7 +241,7 @@ func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at lag.Stam
 		if offset < p.Log().LastStableOffset() {
 			req.Isolation = replica.ReadCommitted // to learn which transactions are aborted
 		}
-		read, _ := p.Read(&req, size, true, false)
+		read, _ := p.Read(&req, size, true, engine.OnWorker)
 		switch {
 		case read.Err != nil:
 			return at, false, read.Err

@@ -78,6 +78,9 @@ func (m Mirrored) refusal() *protocol.Error {
 
 // Validate makes the checks of Append with allAcks, for a client's batch that a link is to forward.
 func (p *Partition) Validate(batch []byte, o engine.AppendOptions) (engine.AppendInfo, error) {
+	if err := p.checkLoaded(o.Place); err != nil {
+		return engine.AppendInfo{}, err
+	}
 	l, err := p.checkLeader(AnyEpoch)
 	switch {
 	case err != nil:
@@ -139,7 +142,7 @@ func (m *Mirror) batchAt(offset int64, maxBytes int) (recordbatch.Batch, error) 
 		return nil, nil
 	}
 	req := FetchRequest{Offset: offset, MaxBytes: 1, CurrentLeaderEpoch: m.epoch, LastFetchedEpoch: -1, EveryBatch: true}
-	res, _ := m.Read(&req, req.MaxBytes, true, false)
+	res, _ := m.Read(&req, req.MaxBytes, true, engine.OnWorker)
 	switch {
 	case res.Err != nil:
 		return nil, res.Err

@@ -118,11 +118,11 @@ type FetchResult struct {
 
 // Read reads up to maxBytes from the partition, starting at the first batch that has records (see
 // engine.Log.ReadRecords). With atLeastOne, that batch is returned regardless of its size (KIP-74).
-// Read may block on the disk, but never on tiered storage. With noWait it returns ok == false
+// Read may block on the disk, but never on tiered storage. On a loop, it returns ok == false
 // instead, and pins nothing.
-func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait bool) (res FetchResult, ok bool) {
+func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne bool, here engine.Place) (res FetchResult, ok bool) {
 	signals := p.watchers(req.Isolation).Signals()
-	if noWait && !p.Loaded() {
+	if !here.MayWait() && !p.Loaded() {
 		return res, false
 	}
 	if _, err := p.check(req.CurrentLeaderEpoch, req.AnyReplica); err != nil {
@@ -182,15 +182,15 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	}
 	// A transaction that is aborted after this check began at or above the bound.
 	aborts := req.Isolation == ReadCommitted && p.log.MayHaveAborted(req.Offset)
-	if noWait && aborts && !p.isRemote(req.Offset) {
+	if !here.MayWait() && aborts && !p.isRemote(req.Offset) {
 		return res, false
 	}
-	info, err := p.readLog(req, min(maxBytes, req.MaxBytes), bound, atLeastOne, noWait)
+	info, err := p.readLog(req, min(maxBytes, req.MaxBytes), bound, atLeastOne, here)
 	switch {
 	case errors.Is(err, engine.ErrWouldBlock):
 		return res, false
 	case errors.Is(err, engine.ErrOffsetMoved):
-		return p.readRemote(req, res, min(maxBytes, req.MaxBytes), bound, atLeastOne, noWait)
+		return p.readRemote(req, res, min(maxBytes, req.MaxBytes), bound, atLeastOne, here)
 	case err != nil:
 		if req.Isolation == ReadLogEnd && errors.Is(err, engine.ErrCorrupt) {
 			p.refusedTo(req)
@@ -225,12 +225,12 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 
 // readLog reads the log: every batch for a follower, and from the first batch that has records for a
 // consumer.
-func (p *Partition) readLog(req *FetchRequest, maxBytes int, bound int64, atLeastOne, noWait bool) (engine.ReadInfo, error) {
+func (p *Partition) readLog(req *FetchRequest, maxBytes int, bound int64, atLeastOne bool, here engine.Place) (engine.ReadInfo, error) {
 	switch {
 	case req.Isolation != ReadLogEnd && !req.EveryBatch:
-		return p.log.ReadRecords(req.Offset, maxBytes, bound, atLeastOne, noWait)
-	case noWait:
-		return p.log.ReadNoWait(req.Offset, maxBytes, bound, atLeastOne)
+		return p.log.ReadRecords(req.Offset, maxBytes, bound, atLeastOne, here)
+	case !here.MayWait():
+		return p.log.ReadOnLoop(req.Offset, maxBytes, bound, atLeastOne)
 	}
 	return p.log.Read(req.Offset, maxBytes, bound, atLeastOne)
 }

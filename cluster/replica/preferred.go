@@ -1,5 +1,7 @@
 package replica
 
+import "kserver/engine"
+
 // RackAware reports whether consumers are sent to replicas in their rack.
 func (m *Manager) RackAware() bool { return m.cfg.Replication.RackAware }
 
@@ -27,7 +29,7 @@ func (p *Partition) Preferred(rack string, offset int64) (id int32, ok bool) {
 // ReadPreferred returns the result that redirects a consumer to the replica id. It has offsets, but no
 // records.
 func (p *Partition) ReadPreferred(req *FetchRequest, id int32) FetchResult {
-	res, _ := p.Read(req, 0, false, false)
+	res, _ := p.Read(req, 0, false, engine.OnWorker)
 	if res.Err == nil && res.Diverging == nil {
 		res.Redirected, res.Preferred = true, id
 	}

@@ -38,9 +38,9 @@ type RemoteRead struct {
 	Offset, UpTo int64
 	MaxBytes     int
 	AtLeastOne   bool
-	NoWait       bool // return engine.ErrWouldBlock instead of waiting for the local disk
-	EveryBatch   bool // as in FetchRequest
-	Committed    bool // list the aborted transactions
+	Place        engine.Place // on a loop, the read waits for no local disk
+	EveryBatch   bool         // as in FetchRequest
+	Committed    bool         // list the aborted transactions
 	// EpochAt returns this replica's leader epoch at an offset, or -1. It does not block. Remote records
 	// of another epoch are refused.
 	EpochAt func(offset int64) int32
@@ -103,7 +103,7 @@ func (p *Partition) remoteRead(req *FetchRequest, bound int64) *RemoteRead {
 }
 
 // readRemote completes res, the result of a Read below the local log start offset.
-func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int, bound int64, atLeastOne, noWait bool) (FetchResult, bool) {
+func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int, bound int64, atLeastOne bool, here engine.Place) (FetchResult, bool) {
 	if req.Isolation == ReadLogEnd {
 		res.Err = errOffsetMoved
 		return res, true
@@ -111,7 +111,7 @@ func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int,
 	// A rehearsal cannot note in the manifest which transactions it has aborted. Its markers begin the local log.
 	var rehearsed []index.AbortedTxn
 	if req.Isolation == ReadCommitted && p.leadership.Load().Rehearsal {
-		if noWait {
+		if !here.MayWait() {
 			return res, false
 		}
 		start := p.log.LocalLogStartOffset()
@@ -123,14 +123,14 @@ func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int,
 	}
 	records, err, q := RemoteRecords{}, error(errNoStore), p.remoteRead(req, bound)
 	if remote := p.m.cfg.Remote; remote != nil {
-		q.MaxBytes, q.AtLeastOne, q.NoWait = maxBytes, atLeastOne, noWait
+		q.MaxBytes, q.AtLeastOne, q.Place = maxBytes, atLeastOne, here
 		records, err = remote.Read(p.remoteID(), q, (*consumersOf)(p))
 	}
 	switch {
 	case err == nil && records.Hole && q.UpTo > req.Offset: // the next batch is local
 		after := *req
 		after.Offset, after.LastFetchedEpoch = q.UpTo, -1
-		return p.Read(&after, maxBytes, atLeastOne, noWait)
+		return p.Read(&after, maxBytes, atLeastOne, here)
 	case err == nil:
 		res.Range, res.Aborted = records.Range, append(records.Aborted, rehearsed...)
 		if res.Range != nil {

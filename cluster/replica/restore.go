@@ -102,7 +102,7 @@ func (p *Partition) CheckRestored(end int64) error {
 		return errors.New("it waits for its records from the bucket")
 	}
 	last := FetchRequest{Offset: max(end-1, p.log.LogStartOffset()), MaxBytes: 1, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}
-	res, _ := p.Read(&last, last.MaxBytes, true, false)
+	res, _ := p.Read(&last, last.MaxBytes, true, engine.OnWorker)
 	if res.Range != nil {
 		res.Range.Release()
 	}

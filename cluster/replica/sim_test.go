@@ -624,7 +624,7 @@ func (f *simFetch) read() []FetchResult {
 			f.parts[i], err = t.Partition(req.Partition)
 		}
 		if results[i] = FailedFetch(err); err == nil {
-			results[i], _ = f.parts[i].Read(&req.FetchRequest, 1<<20, true, false)
+			results[i], _ = f.parts[i].Read(&req.FetchRequest, 1<<20, true, engine.OnWorker)
 		}
 	}
 	return results

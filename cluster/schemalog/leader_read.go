@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/engine/index"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -41,7 +42,7 @@ func readPage(p *replica.Partition, r *request) (*page, *protocol.Error) {
 	}
 	res, _ := p.Read(&replica.FetchRequest{
 		Offset: r.at.Offset, MaxBytes: pageBytes, CurrentLeaderEpoch: r.leaderEpoch, LastFetchedEpoch: -1, Isolation: replica.ReadCommitted,
-	}, pageBytes, true, false)
+	}, pageBytes, true, engine.OnWorker)
 	switch {
 	case res.Err != nil:
 		return nil, notServed(res.Err)

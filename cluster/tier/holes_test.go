@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/protocol/recordbatch"
 )
 
@@ -13,7 +14,7 @@ import (
 func (b *broker) firstBatch(offset int64) string {
 	req := &replica.FetchRequest{Offset: offset, MaxBytes: 1 << 20, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}
 	for range 10 {
-		if res, _ := b.partition(0).Read(req, req.MaxBytes, true, false); res.Range != nil {
+		if res, _ := b.partition(0).Read(req, req.MaxBytes, true, engine.OnWorker); res.Range != nil {
 			defer res.Range.Release()
 			data := make([]byte, res.Range.Len())
 			_, err := res.Range.ReadAt(data, res.Range.Offset())

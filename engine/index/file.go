@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -96,8 +97,8 @@ func (x *File[E]) Append(e E) error {
 	return nil
 }
 
-// AppendsAtOnce reports whether the next n calls of Append only change memory, or write to cached pages of an open file.
-func (x *File[E]) AppendsAtOnce(n int) bool {
+// EndIsCached reports whether the next n calls of Append only change memory, or write to cached pages of an open file.
+func (x *File[E]) EndIsCached(n int) bool {
 	if !x.mu.TryLock() {
 		return false
 	}
@@ -106,7 +107,7 @@ func (x *File[E]) AppendsAtOnce(n int) bool {
 		return true
 	}
 	f := x.owner.OpenedIndex(x.codec.kind)
-	return f != nil && ondisk.AppendsAtOnce(f, int64(x.persisted)*int64(x.codec.Size))
+	return f != nil && ondisk.EndIsCached(f, int64(x.persisted)*int64(x.codec.Size))
 }
 
 // Flush writes the buffered entries and frees the buffer. It creates the file even if there are no
@@ -167,7 +168,7 @@ func (x *File[E]) Load(all bool) error {
 			return err
 		}
 	}
-	entries, err := x.ReadEntries(f, n-1, 1, false)
+	entries, err := x.ReadEntries(f, n-1, 1, place.OnWorker)
 	if err != nil {
 		return err
 	}
@@ -178,7 +179,7 @@ func (x *File[E]) Load(all bool) error {
 func (x *File[E]) checkOrder(f vfs.File, n int) error {
 	var prev E
 	for i := 0; i < n; {
-		entries, err := x.ReadEntries(f, i, min(BlockEntries, n-i), false)
+		entries, err := x.ReadEntries(f, i, min(BlockEntries, n-i), place.OnWorker)
 		if err != nil {
 			return err
 		}
@@ -224,7 +225,7 @@ func (x *File[E]) Truncate(keep func(E) bool) error {
 	if err != nil {
 		return err
 	}
-	at, last, found, err := x.searchFile(f, x.persisted, keep, false)
+	at, last, found, err := x.searchFile(f, x.persisted, keep, place.OnWorker)
 	if err != nil {
 		return err
 	}
@@ -242,8 +243,8 @@ func (x *File[E]) Truncate(keep func(E) bool) error {
 }
 
 // ReadEntries reads n entries of the file from entry first on.
-func (x *File[E]) ReadEntries(f vfs.File, first, n int, noWait bool) ([]E, error) {
-	b, err := x.read(f, first, n, noWait)
+func (x *File[E]) ReadEntries(f vfs.File, first, n int, here place.Place) ([]E, error) {
+	b, err := x.read(f, first, n, here)
 	if err != nil {
 		return nil, err
 	}
@@ -255,9 +256,9 @@ func (x *File[E]) ReadEntries(f vfs.File, first, n int, noWait bool) ([]E, error
 }
 
 // read is ReadEntries without decoding.
-func (x *File[E]) read(f vfs.File, first, n int, noWait bool) ([]byte, error) {
+func (x *File[E]) read(f vfs.File, first, n int, here place.Place) ([]byte, error) {
 	b := make([]byte, n*x.codec.Size)
-	if err := ondisk.ReadFull(f, b, int64(first)*int64(x.codec.Size), noWait); err != nil {
+	if err := ondisk.ReadFull(f, b, int64(first)*int64(x.codec.Size), here); err != nil {
 		if err == io.ErrUnexpectedEOF {
 			err = fmt.Errorf("%w: file ends before its last entry", ErrDamaged)
 		}
@@ -267,13 +268,13 @@ func (x *File[E]) read(f vfs.File, first, n int, noWait bool) ([]byte, error) {
 }
 
 // Find returns the last entry for which before is true; before must be true for a prefix of the
-// entries and false for the rest. found is false when there is no such entry. With noWait it returns
+// entries and false for the rest. found is false when there is no such entry. On a loop, it returns
 // ErrWouldBlock instead of waiting for the disk.
-func (x *File[E]) Find(before func(E) bool, noWait bool) (e E, found bool, err error) {
-	if !noWait {
+func (x *File[E]) Find(before func(E) bool, here place.Place) (e E, found bool, err error) {
+	if here.MayWait() {
 		x.mu.Lock()
 	} else if !x.mu.TryLock() {
-		return e, false, ondisk.ErrWouldBlock
+		return e, false, place.ErrWouldBlock
 	}
 	if e, found = x.lastTrue(x.tail, before); found {
 		x.mu.Unlock()
@@ -292,14 +293,14 @@ func (x *File[E]) Find(before func(E) bool, noWait bool) (e E, found bool, err e
 	}
 	x.mu.Unlock()
 
-	if noWait && x.owner.OpenedIndex(x.codec.kind) == nil {
-		return e, false, ondisk.ErrWouldBlock
+	if !here.MayWait() && x.owner.OpenedIndex(x.codec.kind) == nil {
+		return e, false, place.ErrWouldBlock
 	}
 	f, err := x.open(false)
 	if err != nil {
 		return e, false, err
 	}
-	_, e, found, err = x.searchFile(f, n, before, noWait)
+	_, e, found, err = x.searchFile(f, n, before, here)
 	return e, found, err
 }
 
@@ -328,7 +329,7 @@ func (x *File[E]) lastTrue(b []byte, before func(E) bool) (e E, found bool) {
 }
 
 // searchFile finds the last of the file's first n entries for which before is true, and its number.
-func (x *File[E]) searchFile(f vfs.File, n int, before func(E) bool, noWait bool) (int, E, bool, error) {
+func (x *File[E]) searchFile(f vfs.File, n int, before func(E) bool, here place.Place) (int, E, bool, error) {
 	var zero E
 	var failed error
 	blocks := (n + BlockEntries - 1) / BlockEntries
@@ -337,7 +338,7 @@ func (x *File[E]) searchFile(f vfs.File, n int, before func(E) bool, noWait bool
 		if failed != nil {
 			return true
 		}
-		first, err := x.read(f, i*BlockEntries, 1, noWait)
+		first, err := x.read(f, i*BlockEntries, 1, here)
 		if err != nil {
 			failed = err
 			return true
@@ -348,7 +349,7 @@ func (x *File[E]) searchFile(f vfs.File, n int, before func(E) bool, noWait bool
 		return 0, zero, false, failed
 	}
 	first := (b - 1) * BlockEntries
-	entries, err := x.read(f, first, min(BlockEntries, n-first), noWait)
+	entries, err := x.read(f, first, min(BlockEntries, n-first), here)
 	if err != nil {
 		return 0, zero, false, err
 	}

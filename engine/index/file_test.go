@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -38,13 +39,13 @@ func TestIndexFileAcrossBlocks(t *testing.T) {
 	check := func(x *File[OffsetEntry], n int32) {
 		t.Helper()
 		for _, target := range []int32{0, 1, 9, 10, 5119, 5120, 5121, n*10 - 11, n*10 - 10, n * 10, math.MaxInt32} {
-			e, found, err := x.Find(func(e OffsetEntry) bool { return e.RelOffset <= target }, false)
+			e, found, err := x.Find(func(e OffsetEntry) bool { return e.RelOffset <= target }, place.OnWorker)
 			want := min(target/10, n-1)
 			if err != nil || !found || e != (OffsetEntry{want * 10, want * 100}) {
 				t.Fatalf("find %d: %+v %v %v, want entry %d", target, e, found, err, want)
 			}
 		}
-		if _, found, err := x.Find(func(e OffsetEntry) bool { return e.RelOffset < 0 }, false); found || err != nil {
+		if _, found, err := x.Find(func(e OffsetEntry) bool { return e.RelOffset < 0 }, place.OnWorker); found || err != nil {
 			t.Fatal(found, err)
 		}
 	}

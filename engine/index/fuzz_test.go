@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/internal/testkit/fuzzing"
 )
@@ -37,7 +38,7 @@ func fuzzIndex[E comparable](f *testing.F, codec *Codec[E], seed []E, key func(E
 				t.Errorf("load: %v", loaded)
 			}
 			if x.Load(false) == nil {
-				if _, _, err := x.Find(before, false); err != nil && !errors.Is(err, ErrDamaged) {
+				if _, _, err := x.Find(before, place.OnWorker); err != nil && !errors.Is(err, ErrDamaged) {
 					t.Errorf("find in a damaged file: %v", err)
 				}
 			}
@@ -50,7 +51,7 @@ func fuzzIndex[E comparable](f *testing.F, codec *Codec[E], seed []E, key func(E
 		check := func(entries []E) {
 			t.Helper()
 			n := sort.Search(len(entries), func(i int) bool { return !before(entries[i]) })
-			e, found, err := x.Find(before, false)
+			e, found, err := x.Find(before, place.OnWorker)
 			if err != nil || found != (n > 0) || found && e != entries[n-1] || x.Count() != len(entries) {
 				t.Errorf("find %d among %v: %v, %v, %v", at, entries, e, found, err)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -110,7 +111,7 @@ func (in segmentInspector) scanStart(f vfs.File, base, size int64, offsets []ind
 	if limit > 0 {
 		e := offsets[limit-1]
 		var w ondisk.HeaderWalk
-		w.Open(f, size, false)
+		w.Open(f, size, place.OnWorker)
 		b, _, err := w.At(int64(e.Position))
 		w.Close()
 		if err == nil && b.LastOffset == base+int64(e.RelOffset) {
@@ -136,7 +137,7 @@ func (in segmentInspector) scanStart(f vfs.File, base, size int64, offsets []ind
 // walk reads the batches from position c.from and reports whether it found an invalid batch.
 func (in segmentInspector) walk(f vfs.File, s *Segment, c *batchCheck) (torn bool) {
 	var w ondisk.HeaderWalk
-	w.Open(f, s.Size, false)
+	w.Open(f, s.Size, place.OnWorker)
 	defer w.Close()
 	var buf []byte
 	s.endOffset = s.BaseOffset
@@ -173,7 +174,7 @@ func (in segmentInspector) walk(f vfs.File, s *Segment, c *batchCheck) (torn boo
 				buf = make([]byte, at.Size)
 			}
 			batch := recordbatch.Batch(buf[:at.Size])
-			if err := ondisk.ReadFull(f, batch, pos, false); err != nil {
+			if err := ondisk.ReadFull(f, batch, pos, place.OnWorker); err != nil {
 				return bad(pos, err)
 			}
 			if err := batch.CheckCRC(); err != nil {

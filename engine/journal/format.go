@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
@@ -129,7 +130,7 @@ func readFrame(f vfs.File, off, size int64) (frame Frame, err error) {
 	if off+BlockBytes > size {
 		return frame, errNoFrame
 	}
-	if err := ondisk.ReadFull(f, head[:], off, false); err != nil {
+	if err := ondisk.ReadFull(f, head[:], off, place.OnWorker); err != nil {
 		return frame, err
 	}
 	if string(head[:8]) != magic {
@@ -145,7 +146,7 @@ func readFrame(f vfs.File, off, size int64) (frame Frame, err error) {
 	}
 	frame.tableBytes, frame.PayloadBytes = int(table), int64(payload)
 	b := make([]byte, table)
-	if err := ondisk.ReadFull(f, b, off+HeaderBytes, false); err != nil {
+	if err := ondisk.ReadFull(f, b, off+HeaderBytes, place.OnWorker); err != nil {
 		return frame, err
 	}
 	crc := crc32.Update(0, ondisk.Castagnoli, head[:56])

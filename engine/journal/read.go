@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
@@ -234,7 +235,7 @@ func (f *StoredFrame) EachWrite(fsys vfs.FS, dir string, visit func(e *Entry, b 
 			buf = make([]byte, e.Length)
 		}
 		b := buf[:e.Length]
-		if err = ondisk.ReadFull(file, b, at, false); err != nil {
+		if err = ondisk.ReadFull(file, b, at, place.OnWorker); err != nil {
 			break
 		}
 		if err = visit(e, b); err != nil {

@@ -32,7 +32,7 @@ func (d *delayedProduce) forwards(p *replica.Partition) bool {
 	return p.Leadership().Mirror.ReadOnly() && d.b.Links.Forwards(p.TopicID())
 }
 
-// prepareForward checks a batch, and keeps it for forward.
+// prepareForward checks a batch, and keeps it for awaitLink.
 func (d *delayedProduce) prepareForward(p *replica.Partition, where position, records []byte, o engine.AppendOptions) (
 	engine.AppendInfo, error,
 ) {
@@ -49,8 +49,8 @@ func (d *delayedProduce) prepareForward(p *replica.Partition, where position, re
 	return info, err
 }
 
-// forward passes the batches to the link, and then the detached request back to its loop.
-func (d *delayedProduce) forward() {
+// awaitLink is the continuation of a request whose other appends are done. It passes the batches to the link.
+func (d *delayedProduce) awaitLink() {
 	if err := d.decodeAgain(); err != nil {
 		d.r.Close(err)
 		return

@@ -14,11 +14,11 @@ import (
 func TestAppendBatchChecksPartitionBeforeAcks(t *testing.T) {
 	unknown := protocol.Errorf(protocol.UnknownTopicOrPartition, "unknown")
 	d := &delayedProduce{req: protocol.ProduceRequest{Version: 9, Acks: 2}}
-	_, err := d.appendBatch(nil, nil, unknown, position{}, nil, 0)
+	_, err := d.appendBatch(nil, nil, unknown, position{}, nil)
 	if got := protocol.CodeOf(err); got != protocol.UnknownTopicOrPartition {
 		t.Errorf("an unknown partition and acks=2: %v", got)
 	}
-	_, err = d.appendBatch(nil, nil, nil, position{}, nil, 0)
+	_, err = d.appendBatch(nil, nil, nil, position{}, nil)
 	if got := protocol.CodeOf(err); got != protocol.InvalidRequiredAcks {
 		t.Errorf("acks=2: %v", got)
 	}

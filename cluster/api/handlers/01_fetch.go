@@ -7,6 +7,7 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/replica/purgatory"
 	"kserver/cluster/replica/session"
+	"kserver/engine"
 	"kserver/engine/index"
 	"kserver/protocol"
 )
@@ -134,17 +135,17 @@ func handle01Fetch(b *Broker, r *Request) {
 	r.ChargeMemory(int64(len(f.ctx.Partitions)) * fetchPartitionMemory)
 	f.resolve()
 	if r.async { // a large request, already on a worker
-		f.read(false)
+		f.read(engine.OnWorker)
 		r.Post(f.respondOrWait)
 		return
 	}
-	if len(f.parts) <= fetchOnLoop && f.read(true) {
+	if len(f.parts) <= fetchOnLoop && f.read(engine.OnLoop) {
 		f.respondOrWait()
 		return
 	}
 	r.Async()
 	b.Workers(small(0), func() {
-		f.read(false)
+		f.read(engine.OnWorker)
 		r.Post(f.respondOrWait)
 	})
 }
@@ -256,9 +257,9 @@ func resized[T any](s []T, n int) []T {
 	return s
 }
 
-// read fills the results within the limits. With noWait it gives up, and
+// read fills the results within the limits. On a loop, it gives up, and
 // returns false, when some read would have to wait for the disk.
-func (f *delayedFetch) read(noWait bool) bool {
+func (f *delayedFetch) read(here engine.Place) bool {
 	f.bytes, f.failed, f.files, f.awaitsRemote = 0, false, fileGate{}, false
 	left, records := f.maxBytes, false
 	for i, p := range f.parts {
@@ -282,7 +283,7 @@ func (f *delayedFetch) read(noWait bool) bool {
 			}
 			maxBytes, atLeastOne = 0, false
 		}
-		res, ok := p.Read(req, maxBytes, atLeastOne, noWait)
+		res, ok := p.Read(req, maxBytes, atLeastOne, here)
 		if !ok {
 			f.release()
 			return false
@@ -325,12 +326,12 @@ func (f *delayedFetch) finish() {
 		}
 		f.resolve()
 	}
-	if len(f.parts) <= fetchOnLoop && f.read(true) {
+	if len(f.parts) <= fetchOnLoop && f.read(engine.OnLoop) {
 		f.reply()
 		return
 	}
 	f.b.Workers(small(0), func() {
-		f.read(false)
+		f.read(engine.OnWorker)
 		f.r.Post(f.reply)
 	})
 }

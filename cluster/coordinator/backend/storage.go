@@ -33,7 +33,7 @@ func (s *Storage) Append(partition, leaderEpoch int32, batch recordbatch.Batch, 
 	}
 	w := write{p, leaderEpoch, batch, done}
 	if !s.backlogs.exists(partition) {
-		info, err := p.Append(batch, leaderEpoch, true, engine.AppendOptions{Origin: engine.OriginCoordinator, NoWait: true})
+		info, err := p.Append(batch, leaderEpoch, true, engine.AppendOptions{Origin: engine.OriginCoordinator, Place: engine.OnLoop})
 		switch {
 		case err == nil:
 			w.await(info)

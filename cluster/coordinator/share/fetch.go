@@ -71,7 +71,7 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 		p.mu.Unlock()
 		read, _ := p.log.Read(&replica.FetchRequest{
 			Offset: from, MaxBytes: req.Bytes, CurrentLeaderEpoch: p.epoch, LastFetchedEpoch: -1, Isolation: isolation,
-		}, req.Bytes, req.AtLeastOne, false)
+		}, req.Bytes, req.AtLeastOne, engine.OnWorker)
 		switch {
 		case read.Err != nil && read.Err.Code == protocol.OffsetOutOfRange:
 			if p.follow(from) {

@@ -40,8 +40,8 @@ type fetcher struct {
 
 	pair      *fetcher
 	isCatchUp bool // this is the catch-up fetcher of the pair
-	// brief makes the first pass over a response (response.go), and loop reads and commits for it. A simulation has no loop.
-	brief bool
+	// place is where responses arrive (response.go). For engine.OnLoop, loop reads and commits them; a simulation has none.
+	place engine.Place
 	loop  Loop
 
 	parts     map[metadata.PartitionID]*partition
@@ -100,18 +100,21 @@ func (s *Set) newFetcher(leader int32, index int, isolated bool) *fetcher {
 	}
 	f, catchUp := one(2*index), one(2*index+1)
 	f.pair, catchUp.pair, catchUp.isCatchUp = catchUp, f, true
-	f.brief = !isolated
-	if loops := s.cfg.Loops; f.brief && len(loops) > 0 {
+	if isolated {
+		return f
+	}
+	f.place = engine.OnLoop
+	if loops := s.cfg.Loops; len(loops) > 0 {
 		f.loop = loops[len(s.all)%len(loops)]
 	}
 	return f
 }
 
 // assign starts to replicate a partition in the given leader epoch.
-func (f *fetcher) assign(p Replica, epoch int32) { f.begin(f.takeOver(p, epoch)) }
+func (f *fetcher) assign(p Replica, epoch int32) { f.begin(f.add(p, epoch)) }
 
-// takeOver moves a partition to this fetcher. The caller must then call begin or backOff.
-func (f *fetcher) takeOver(p Replica, epoch int32) *partition {
+// add moves a partition to this fetcher. The caller must then call begin or backOff.
+func (f *fetcher) add(p Replica, epoch int32) *partition {
 	f.unassign(p)
 	part := &partition{id: idOf(p), replica: p, log: p.Log(), epoch: epoch}
 	f.parts[part.id] = part

@@ -52,7 +52,7 @@ func followingOn(t *testing.T, disk vfs.FS) (*fetcher, *partition) {
 		Logs: logs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)), Executor: serial.New, Yield: func(string) {},
 		Clock: clock.System, BrokerEpoch: func() int64 { return 1 }, Replication: configs.Replication{FetchMaxBytes: 1, LargeFetchBytes: 4},
 	}).newFetcher(2, 0, false)
-	return f, f.takeOver(logOnly{log: log}, 1)
+	return f, f.add(logOnly{log: log}, 1)
 }
 
 // TestLateFetcherChangesNothing: a fetcher is still busy with a response of the previous leader when its
@@ -61,7 +61,7 @@ func TestLateFetcherChangesNothing(t *testing.T) {
 	for name, late := range map[string]func(*fetcher, *partition, *kmsg.FetchResponseTopicPartition){
 		"truncation": func(f *fetcher, part *partition, data *kmsg.FetchResponseTopicPartition) {
 			data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset = part.epoch, 1
-			f.processPartition(part, data)
+			f.processPartition(engine.OnWorker, part, data)
 			f.truncate()
 		},
 		"full truncation": func(f *fetcher, part *partition, _ *kmsg.FetchResponseTopicPartition) {
@@ -69,7 +69,7 @@ func TestLateFetcherChangesNothing(t *testing.T) {
 		},
 		"log start offset": func(f *fetcher, part *partition, data *kmsg.FetchResponseTopicPartition) {
 			data.LogStartOffset = 3
-			f.processPartition(part, data)
+			f.processPartition(engine.OnWorker, part, data)
 		},
 		"remote restart": func(f *fetcher, part *partition, _ *kmsg.FetchResponseTopicPartition) {
 			f.failed(part, f.restart(part, &RemoteState{End: 100}, 0))

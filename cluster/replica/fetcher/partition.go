@@ -72,9 +72,11 @@ func (part *partition) awaits(number int) bool {
 	return part.state == fetching && part.requestedIn > 0 && number >= part.requestedIn
 }
 
-// processPartition processes one partition of a fetch response.
-func (f *fetcher) processPartition(part *partition, data *kmsg.FetchResponseTopicPartition) {
+// processPartition processes one partition of a fetch response. Its only error is engine.ErrWouldBlock.
+func (f *fetcher) processPartition(here engine.Place, part *partition, data *kmsg.FetchResponseTopicPartition) error {
 	switch code := protocol.ErrorCode(data.ErrorCode); {
+	case !here.MayWait():
+		return f.appendOnLoop(part, data)
 	case code == protocol.FencedLeaderEpoch: // the metadata will name the new leader
 		f.end(part, errFenced)
 	case code == protocol.OffsetOutOfRange:
@@ -92,6 +94,7 @@ func (f *fetcher) processPartition(part *partition, data *kmsg.FetchResponseTopi
 	default:
 		f.admit(part, data)
 	}
+	return nil
 }
 
 // admit appends a response, unless the replica must copy the partition again from the start.
@@ -177,7 +180,7 @@ func (f *fetcher) takeOffsets(part *partition, data *kmsg.FetchResponseTopicPart
 
 // appendInGroup appends batches, which share a commit round with the other partitions of the response.
 func (f *fetcher) appendInGroup(part *partition, batches []byte) (engine.AppendInfo, error) {
-	info, err := f.commits.AppendAsFollower(part.log, batches, part.epoch)
+	info, err := f.commits.AppendAsFollower(engine.OnWorker, part.log, batches, part.epoch)
 	if f.uncommitted += len(batches); f.uncommitted >= engine.CommitGroupBytes {
 		f.commit()
 	}
@@ -206,7 +209,7 @@ func (part *partition) followOffsets(data *kmsg.FetchResponseTopicPartition) err
 func (f *fetcher) scheduleNext(part *partition, pause time.Duration, behind bool) (*fetcher, *partition) {
 	if behind != f.isCatchUp && f.inFlight == 0 {
 		turn := part.turn
-		f, part = f.pair, f.pair.takeOver(part.replica, part.epoch)
+		f, part = f.pair, f.pair.add(part.replica, part.epoch)
 		part.turn = turn
 	}
 	switch {

@@ -10,8 +10,8 @@ import (
 	"kserver/protocol"
 )
 
-// A response is processed in two passes. The first never waits, so the event loop that has read the response does it. It takes the
-// partitions that only need a write to the page cache. The second pass has all others, and runs on the executor's goroutine.
+// A response is processed in two passes. The first runs on the event loop that has read the response, and takes the partitions
+// that only need a write to the page cache. The second pass has those that would block, and runs on the executor's goroutine.
 
 // loopBytes is how many bytes of a response an event loop appends, at most. That takes about a millisecond.
 const loopBytes = engine.CommitGroupBytes
@@ -29,7 +29,7 @@ func (f *fetcher) receive(r *response) {
 	if r.err == nil {
 		f.cfg.Contacts.Responded(f.leader)
 	}
-	if f.brief {
+	if f.place == engine.OnLoop {
 		serial.Begin(f.exec, func() func() { return f.handleResponse(r) })
 		return
 	}
@@ -49,15 +49,12 @@ func (f *fetcher) handleResponse(r *response) (secondPass func()) {
 	}
 	f.processing = &syncWait{f: f, began: f.cfg.Clock.Now()}
 	f.processing.pending.Store(1)
-	if f.brief && f.eachPartition(r, f.processAtOnce) {
+	if f.place == engine.OnLoop && f.processPartitions(engine.OnLoop, r) == nil {
 		f.finishResponse(r)
 		return nil
 	}
 	return func() {
-		f.eachPartition(r, func(part *partition, data *kmsg.FetchResponseTopicPartition) bool {
-			f.processPartition(part, data)
-			return true
-		})
+		_ = f.processPartitions(engine.OnWorker, r) // nothing would block there
 		f.finishResponse(r)
 	}
 }
@@ -86,10 +83,9 @@ func (f *fetcher) continueSession(r *response) bool {
 	return true
 }
 
-// eachPartition offers the partitions that wait for the response to process, which reports whether it has taken one. The others stay in
-// the response. eachPartition reports whether none is left.
-func (f *fetcher) eachPartition(r *response, process func(*partition, *kmsg.FetchResponseTopicPartition) bool) (all bool) {
-	all = true
+// processPartitions processes the partitions that wait for the response. Those that would block stay in it, and the result is then
+// engine.ErrWouldBlock.
+func (f *fetcher) processPartitions(here engine.Place, r *response) (blocked error) {
 	for i := range r.body.Topics {
 		t := &r.body.Topics[i]
 		left := t.Partitions[:0]
@@ -100,34 +96,31 @@ func (f *fetcher) eachPartition(r *response, process func(*partition, *kmsg.Fetc
 				continue
 			}
 			f.cfg.Yield("processing a fetched partition")
-			if !process(part, data) {
-				left, all = append(left, *data), false
+			if err := f.processPartition(here, part, data); err != nil {
+				left, blocked = append(left, *data), err
 			}
 		}
 		t.Partitions = left
 	}
-	return all
+	return blocked
 }
 
-// processAtOnce is processPartition for an event loop. It returns false, and changes nothing, if any step might wait.
-func (f *fetcher) processAtOnce(part *partition, data *kmsg.FetchResponseTopicPartition) bool {
+// appendOnLoop is the usual case of processPartition: an in-sync replica appends a few records. Anything else would block.
+func (f *fetcher) appendOnLoop(part *partition, data *kmsg.FetchResponseTopicPartition) error {
 	switch {
-	case data.ErrorCode != 0, data.DivergingEpoch.EndOffset >= 0:
-		return false
-	case !part.replica.InStep(data.HighWatermark), data.LogStartOffset > part.log.LogStartOffset():
-		return false
-	case f.processing.bytes+len(data.RecordBatches) > loopBytes, protocol.AppendedMs(data) != 0:
-		return false
-	}
-	if len(data.RecordBatches) > 0 {
-		info, err := f.commits.TryAppendAsFollower(part.log, data.RecordBatches, part.epoch)
+	case data.ErrorCode != 0, data.DivergingEpoch.EndOffset >= 0,
+		!part.replica.InStep(data.HighWatermark), data.LogStartOffset > part.log.LogStartOffset(),
+		f.processing.bytes+len(data.RecordBatches) > loopBytes, protocol.AppendedMs(data) != 0:
+		return engine.ErrWouldBlock
+	case len(data.RecordBatches) > 0:
+		info, err := f.commits.AppendAsFollower(engine.OnLoop, part.log, data.RecordBatches, part.epoch)
 		if err != nil {
-			return false // the second pass tries again, and handles the error
+			return engine.ErrWouldBlock // the second pass tries again, and handles any other error
 		}
 		f, part = f.appended(part, data, info)
 	}
 	f.takeOffsets(part, data)
-	return true
+	return nil
 }
 
 // finishResponse does what the partitions of a response share, and releases its bytes.

@@ -141,7 +141,7 @@ func (s *Set) FollowMove(p Replica, leader, epoch int32) {
 		return
 	}
 	next := s.of(leader, p)
-	takeOver := func() {
+	assignAgain := func() {
 		if role := p.Role(); role.LeaderEpoch == epoch && !role.Removed && !next.closed {
 			next.assign(p, epoch)
 		}
@@ -153,7 +153,7 @@ func (s *Set) FollowMove(p Replica, leader, epoch int32) {
 					f.unassign(p)
 					f.fetch()
 					f.pair.fetch()
-					next.exec.Post(takeOver)
+					next.exec.Post(assignAgain)
 				}
 			})
 		}

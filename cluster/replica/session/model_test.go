@@ -61,7 +61,7 @@ func readIn(reqs []Partition, parts []*replica.Partition, maxBytes int) []replic
 	left, bytes := maxBytes, 0
 	out := make([]replica.FetchResult, len(reqs))
 	for i := range reqs {
-		out[i], _ = parts[reqs[i].Partition].Read(&reqs[i].FetchRequest, left, bytes == 0, false)
+		out[i], _ = parts[reqs[i].Partition].Read(&reqs[i].FetchRequest, left, bytes == 0, engine.OnWorker)
 		if rg := out[i].Range; rg != nil {
 			bytes += rg.Len()
 			left = max(left-rg.Len(), 0)
@@ -263,7 +263,7 @@ func quieted(t *testing.T, c *Cache, parts []*replica.Partition) (x *Fetch) {
 	for p := range parts {
 		h.Partitions = append(h.Partitions, part("t", int32(p), parts[p].HighWatermark()))
 		h.Partitions[p].CurrentLeaderEpoch, h.Partitions[p].LastFetchedEpoch = -1, -1
-		if _, ok := parts[p].Read(&h.Partitions[p].FetchRequest, 1, true, false); !ok {
+		if _, ok := parts[p].Read(&h.Partitions[p].FetchRequest, 1, true, engine.OnWorker); !ok {
 			t.Fatal("not read")
 		}
 	}
@@ -436,7 +436,7 @@ func BenchmarkSession(b *testing.B) {
 			for i := range x.Partitions {
 				p := &x.Partitions[i]
 				on := parts[p.Partition]
-				r, _ := on.Read(&p.FetchRequest, 1<<20, true, false)
+				r, _ := on.Read(&p.FetchRequest, 1<<20, true, engine.OnWorker)
 				if r.Range != nil {
 					r.Range.Release()
 					next := *p

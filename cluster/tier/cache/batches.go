@@ -74,8 +74,8 @@ func (k *Chunk) EpochFrom(offset int64) (at int64, epoch int32, ok bool) {
 }
 
 // open returns the range of the whole chunk.
-func (k *Chunk) open(noWait bool) (*engine.Range, error) {
-	if _, err := k.pin(noWait); err != nil {
+func (k *Chunk) open(here engine.Place) (*engine.Range, error) {
+	if _, err := k.pin(here); err != nil {
 		return nil, err
 	}
 	return engine.NewRange((*openChunk)(k), int(k.Size)), nil
@@ -94,9 +94,10 @@ var ErrHole = errors.New("the offsets have no batches")
 
 // Query has the arguments of engine.Log.ReadRecords.
 type Query struct {
-	Offset, UpTo       int64
-	MaxBytes           int
-	AtLeastOne, NoWait bool
+	Offset, UpTo int64
+	MaxBytes     int
+	AtLeastOne   bool
+	Place        engine.Place
 	// EveryBatch includes leading batches without records.
 	EveryBatch bool
 }
@@ -106,7 +107,7 @@ type Query struct {
 //
 // Errors: engine.ErrWouldBlock, ErrHole, ErrDisk.
 func (k *Chunk) Read(q Query) (Records, error) {
-	r, err := k.open(q.NoWait)
+	r, err := k.open(q.Place)
 	if errors.Is(err, engine.ErrWouldBlock) {
 		return Records{}, err
 	} else if err != nil {
@@ -139,7 +140,7 @@ func (k *Chunk) locate(r *engine.Range, q Query) (start, end mark, err error) {
 	} else if end.position == int(k.Size) || end.position-start.position >= max(q.MaxBytes/2, markBytes) {
 		return start, end, nil
 	}
-	err = k.walk(r, end, q.NoWait, func(_ recordbatch.Batch, from, to mark) bool {
+	err = k.walk(r, end, q.Place, func(_ recordbatch.Batch, from, to mark) bool {
 		more := fits(to) || q.AtLeastOne && from.position == start.position && to.offset <= q.UpTo
 		if more {
 			end = to
@@ -156,7 +157,7 @@ func (k *Chunk) locateStart(r *engine.Range, q Query) (start mark, err error) {
 		return start, nil
 	}
 	first := int64(-1) // the base offset of the first batch that holds or follows the offset
-	err = k.walk(r, start, q.NoWait, func(h recordbatch.Batch, from, to mark) bool {
+	err = k.walk(r, start, q.Place, func(h recordbatch.Batch, from, to mark) bool {
 		if first < 0 && to.offset > q.Offset {
 			first = from.offset
 		}
@@ -178,8 +179,8 @@ func (k *Chunk) lastMark(below func(mark) bool) mark {
 
 // walk calls f with the header, the start and the end of each batch from a mark on, until f returns
 // false. It moves the start of r to the mark.
-func (k *Chunk) walk(r *engine.Range, at mark, noWait bool, f func(h recordbatch.Batch, from, to mark) (more bool)) error {
-	if noWait {
+func (k *Chunk) walk(r *engine.Range, at mark, here engine.Place, f func(h recordbatch.Batch, from, to mark) (more bool)) error {
+	if !here.MayWait() {
 		return engine.ErrWouldBlock
 	}
 	r.Cut(at.position-int(r.Offset()), int(k.Size)-at.position)
@@ -230,7 +231,7 @@ func (k *Chunk) LargestTimestamp(start int64) (largest int64, err error) {
 
 // search calls f with the range of the whole chunk.
 func (k *Chunk) search(f func(*engine.Range) error) error {
-	r, err := k.open(false)
+	r, err := k.open(engine.OnWorker)
 	if err == nil {
 		err = f(r)
 		r.Release()

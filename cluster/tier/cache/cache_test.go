@@ -275,9 +275,9 @@ func TestFilesAreOpenedAndClosedOffTheLoop(t *testing.T) {
 	}
 	for _, src := range sources {
 		k, _ := f.Chunk(src, nil)
-		read := func(noWait bool, want error) {
-			onLoop = noWait
-			found, err := k.Read(Query{UpTo: 1, MaxBytes: math.MaxInt, NoWait: noWait})
+		read := func(here engine.Place, want error) {
+			onLoop = here == engine.OnLoop
+			found, err := k.Read(Query{UpTo: 1, MaxBytes: math.MaxInt, Place: here})
 			if err != want {
 				t.Fatalf("%v, want %v", err, want)
 			}
@@ -285,9 +285,9 @@ func TestFilesAreOpenedAndClosedOffTheLoop(t *testing.T) {
 				found.Range.Release()
 			}
 		}
-		read(true, engine.ErrWouldBlock)
-		read(false, nil)
-		read(true, nil)
+		read(engine.OnLoop, engine.ErrWouldBlock)
+		read(engine.OnWorker, nil)
+		read(engine.OnLoop, nil)
 		k.Release()
 		onLoop = false
 		if f.advance(0); open > maxOpenFiles {
@@ -522,7 +522,7 @@ func TestSequentialReadsDoNotBlock(t *testing.T) {
 	f.fs.AddRule(vfs.Rule{Op: vfs.OpRead, Err: syscall.EIO})
 	k, _ := f.Chunk(src, nil)
 	defer k.Release()
-	q := Query{Offset: 1, UpTo: 1000, MaxBytes: 100_000, NoWait: true}
+	q := Query{Offset: 1, UpTo: 1000, MaxBytes: 100_000, Place: engine.OnLoop}
 	if _, err := k.Read(q); err != engine.ErrWouldBlock {
 		t.Errorf("a read between two marks: %v", err)
 	}

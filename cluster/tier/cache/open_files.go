@@ -14,8 +14,8 @@ const maxOpenFiles = 64
 
 // pin pins a chunk and opens its file. The file then stays open for the next reads, which need no disk.
 //
-// Errors: engine.ErrWouldBlock if noWait is set and the file is closed, and those of the file system.
-func (k *Chunk) pin(noWait bool) (vfs.File, error) {
+// Errors: engine.ErrWouldBlock if it runs on a loop and the file is closed, and those of the file system.
+func (k *Chunk) pin(here engine.Place) (vfs.File, error) {
 	c := k.c
 	c.mu.Lock()
 	f := k.file
@@ -25,7 +25,7 @@ func (k *Chunk) pin(noWait bool) (vfs.File, error) {
 		return nil, fs.ErrNotExist
 	case f != nil:
 		c.opened.MoveToBack(k.opened)
-	case noWait:
+	case !here.MayWait():
 		c.mu.Unlock()
 		return nil, engine.ErrWouldBlock
 	}
@@ -87,7 +87,7 @@ type openChunk Chunk
 
 // Pin implements pagecache.File.
 func (o *openChunk) Pin() (fd int, err error) {
-	f, err := (*Chunk)(o).pin(false)
+	f, err := (*Chunk)(o).pin(engine.OnWorker)
 	if err != nil {
 		return -1, err
 	}

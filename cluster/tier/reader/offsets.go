@@ -34,7 +34,7 @@ func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.Remo
 	}
 	defer chunk.Release()
 	found, err := chunk.Read(cache.Query{
-		Offset: q.Offset, UpTo: q.UpTo, MaxBytes: q.MaxBytes, AtLeastOne: q.AtLeastOne, NoWait: q.NoWait, EveryBatch: q.EveryBatch,
+		Offset: q.Offset, UpTo: q.UpTo, MaxBytes: q.MaxBytes, AtLeastOne: q.AtLeastOne, Place: q.Place, EveryBatch: q.EveryBatch,
 	})
 	if err == cache.ErrHole {
 		return replica.RemoteRecords{Hole: true}, nil

@@ -14,6 +14,7 @@ import (
 	"kserver/engine/index"
 	"kserver/engine/internal/compact"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
@@ -425,7 +426,7 @@ func (w *compactionWorld) verifySearch(all []storedRecord) {
 
 // verifyConsumer checks that a consumer gets the first batch with records, or else the last batch.
 func (w *compactionWorld) verifyConsumer(from, end int64) {
-	got, err := readFirst(w.l, from, end, false)
+	got, err := readFirst(w.l, from, end, place.OnWorker)
 	if err != nil {
 		w.fail("read of the records at %d: %v", from, err)
 	}

@@ -6,7 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/diskpolicy"
 	"kserver/engine/internal/background"
+	"kserver/engine/internal/commit/schedule"
 	"kserver/engine/internal/disk"
 	"kserver/internal/histogram"
 )
@@ -15,30 +17,28 @@ import (
 // their writes durable together, in their segments or in the commit journal, and advances their
 // durable end offsets. Appends during a round wait for the next round, which begins as soon as it may.
 //
-// turns.go says which thread does a round. In a round with many appends, other goroutines share the work on the
+// Package schedule says which thread does a round. In a round with many appends, other goroutines share the work on the
 // logs (Config.Threads): capturing their writes, copying them into the journal's frame, and notifying their owners.
 type Committer struct {
-	dir     *disk.Dir
-	cfg     Config
-	journal *commitJournal
-	keeper  *keeper
-	loop    background.Loop
+	dir       *disk.Dir
+	cfg       Config
+	journal   *commitJournal
+	keeper    *keeper
+	goroutine background.Loop // calls step
 
-	excluder sync.Mutex // held by Exclude
-	failed   sync.Once
-	targets  []disk.SyncTarget // scratch space of the oldest running round
+	excluder              sync.Mutex // held by Exclude
+	failed, refusalLogged sync.Once
+	targets               []disk.SyncTarget // scratch space of the oldest running round
 
 	mu            sync.Mutex
 	queue         []*State
 	requests      int // calls of Enqueue since the queue was taken: about one for each append
 	invalidations []invalidation
-	running       []*round  // oldest first
+	schedule      schedule.State
+	threads       []*thread // by their ids
+	running       []*round  // oldest first, as in the schedule
 	spare         []*round  // for their memory
-	changed       sync.Cond // a round has paused or ended
-	helpers       map[background.EventLoop]*helper
-	asker         *helper   // the last to ask for a round
-	refusedAt     time.Time // see refusalRest
-	excluded      bool
+	changed       sync.Cond // the schedule has changed
 	stopped       bool
 
 	rounds, logs, files atomic.Uint64
@@ -47,8 +47,8 @@ type Committer struct {
 
 // New returns the committer of a directory. The caller calls Wake when the directory fails.
 func New(d *disk.Dir, cfg Config) *Committer {
-	c := &Committer{dir: d, cfg: cfg, helpers: map[background.EventLoop]*helper{}}
-	c.loop, c.changed.L = d.Runner.NewLoop(c.ownTurn), &c.mu
+	c := &Committer{dir: d, cfg: cfg, threads: []*thread{worker}}
+	c.goroutine, c.changed.L = d.Runner.NewLoop(c.step), &c.mu
 	c.journal = newCommitJournal(d, &c.cfg, c.Wake)
 	c.keeper = newKeeper(c.journal)
 	return c
@@ -56,18 +56,18 @@ func New(d *disk.Dir, cfg Config) *Committer {
 
 // Start starts the background work.
 func (c *Committer) Start() {
-	c.loop.Start()
+	c.goroutine.Start()
 	c.keeper.loop.Start()
 }
 
 // Request asks for a round that covers everything written to l so far.
 func (c *Committer) Request(l *State) {
 	if c.Enqueue(l) {
-		c.Ask()
+		c.RequestRound()
 	}
 }
 
-// Enqueue adds l to the next round. If it returns true, the caller must call Ask or AskFrom.
+// Enqueue adds l to the next round. If it returns true, the caller must call RequestRound or RequestRoundOn.
 func (c *Committer) Enqueue(l *State) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -89,11 +89,40 @@ func (c *Committer) enqueueLocked(l *State) {
 	c.queue = append(c.queue, l)
 }
 
+// queueLocked describes the queue to the schedule.
+func (c *Committer) queueLocked() schedule.Queue {
+	changesJournal := len(c.invalidations) > 0 || c.journal.broken.Load()
+	if (len(c.queue) == 0 && !changesJournal) || c.dir.Offline() != nil {
+		return schedule.Queue{}
+	}
+	threads, maxRounds := c.cfg.Threads(c.requests), diskpolicy.MaxFramesInFlight
+	if !c.cfg.AlwaysOverlap {
+		maxRounds = c.journal.policy().FramesInFlight(threads)
+	}
+	return schedule.Queue{MaxRounds: maxRounds, NeedsWorker: changesJournal || c.stopped || threads > 1, Now: c.dir.Clock.Now()}
+}
+
+// takeQueueLocked moves the queued work into a round.
+func (c *Committer) takeQueueLocked() (r *round) {
+	if n := len(c.spare); n > 0 {
+		r, c.spare = c.spare[n-1], c.spare[:n-1]
+	} else {
+		r = newRound(c)
+	}
+	r.logs, c.queue = c.queue, r.logs[:0]
+	r.progress = progress{invalidations: c.invalidations, began: c.dir.Clock.Now(), threads: c.cfg.Threads(c.requests)}
+	c.invalidations, c.requests = nil, 0
+	for _, l := range r.logs {
+		l.queued = false
+	}
+	return r
+}
+
 // Wake makes the committer's goroutine look for work. It never blocks.
-func (c *Committer) Wake() { c.loop.Wake() }
+func (c *Committer) Wake() { c.goroutine.Wake() }
 
 // Drive must be called before waiting for a round; see background.Loop.
-func (c *Committer) Drive() { c.loop.Drive() }
+func (c *Committer) Drive() { c.goroutine.Drive() }
 
 // HandOver takes a log out of the queue, and gives it to another committer. Rounds are excluded.
 func (c *Committer) HandOver(l *State, to *Committer) {
@@ -126,11 +155,11 @@ func (c *Committer) Close() error {
 	c.stopped = true
 	c.mu.Unlock()
 	c.keeper.loop.Stop()
-	c.loop.Stop()
-	for c.Exclude()(); c.Turn(); {
+	c.goroutine.Stop()
+	for c.Exclude()(); c.RunRound(); {
 		c.Exclude()()
 	}
-	c.loop.Wait() // the goroutine that has finished the last round
+	c.goroutine.Wait() // the goroutine that has finished the last round
 	defer c.journal.closeFiles()
 	return c.keeper.dropJournal()
 }

@@ -10,6 +10,7 @@ import (
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
@@ -27,8 +28,11 @@ type testLog struct {
 
 func (l *testLog) TopicPartition() ondisk.TopicPartition { return l.tp }
 func (l *testLog) TopicID() ([16]byte, bool)             { return [16]byte{1}, true }
-func (l *testLog) Freeze(wait bool) (Frozen, bool) {
-	return Frozen{End: l.appends, Dir: l.segment.Dir()}, wait || !l.busy
+func (l *testLog) Freeze(here place.Place) (Frozen, error) {
+	if l.busy && !here.MayWait() {
+		return Frozen{}, place.ErrWouldBlock
+	}
+	return Frozen{End: l.appends, Dir: l.segment.Dir()}, nil
 }
 func (l *testLog) Thaw()                {}
 func (l *testLog) Committed()           {}
@@ -137,7 +141,7 @@ func TestFlushIsPaced(t *testing.T) {
 			done = before.done
 		}
 		b.append(80, b.logs[4*round%logs:][:4]...)
-		if b.Turn(); j.flushIsLate() {
+		if b.RunRound(); j.flushIsLate() {
 			t.Fatal("the flush is late")
 		}
 		if b.Step(); before != nil && before.done > done {
@@ -166,7 +170,7 @@ func TestFailedSyncKeepsTheJournal(t *testing.T) {
 	b := newBench(t, 2, 1<<20)
 	b.append(3*diskpolicy.MinSyncBytes, b.logs[0]) // too large for the journal
 	b.fault.AddRule(vfs.Rule{Op: vfs.OpSync, Glob: "/data/t-0/*.log", Count: 1, Err: syscall.EIO})
-	b.Turn()
+	b.RunRound()
 	b.keeper.flushStep(false) // it began before the directory failed
 	if b.journal.synced > 0 || b.journal.tail > 1 {
 		t.Errorf("frames up to %d count as synced, and those below %d are freed", b.journal.synced, b.journal.tail)
@@ -199,7 +203,7 @@ func TestSharedRoundsOverlap(t *testing.T) {
 		b.cfg.Threads = func(int) int { return threads }
 		for range 3 {
 			b.append(80, b.logs...)
-			b.Turn()
+			b.RunRound()
 		}
 		running := len(b.running)
 		if b.Step(); running != want || b.logs[0].End() != b.logs[0].appends {

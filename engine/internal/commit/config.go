@@ -3,6 +3,7 @@ package commit
 import (
 	"kserver/diskpolicy"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/journal"
 )
 
@@ -46,8 +47,8 @@ type Owner interface {
 	TopicPartition() ondisk.TopicPartition
 	TopicID() (id [16]byte, ok bool)
 	// Freeze waits for a change of the log that is in progress, and keeps others out until Thaw. No I/O happens in between.
-	// Without wait, it fails if that change may wait for the disk.
-	Freeze(wait bool) (_ Frozen, ok bool)
+	// On a loop, it returns place.ErrWouldBlock if that change may wait for the disk.
+	Freeze(here place.Place) (Frozen, error)
 	Thaw()
 	// Committed signals that State.End may have risen.
 	Committed()

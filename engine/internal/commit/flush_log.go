@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"kserver/engine/internal/disk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 )
 
@@ -38,7 +39,7 @@ func (s *State) flushWork() (syncs int, bytes int64, behind *segment.Segment) {
 
 // beginFlush captures the parts of the log that are durable only in the journal.
 func (s *State) beginFlush() (f flush) {
-	at, _ := s.owner.Freeze(true)
+	at, _ := s.owner.Freeze(place.OnWorker)
 	defer s.owner.Thaw()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 )
 
@@ -34,16 +35,16 @@ type dirtyRange struct {
 	from, to int64 // positions
 }
 
-// begin captures everything written to c.log so far. The captured segments stay pinned until complete
-// or release. Without wait, it returns false if the log is busy.
-func (c *part) begin(wait bool) bool {
+// capture takes everything written to c.log so far. The captured segments stay pinned until complete
+// or release. Errors: that of Owner.Freeze.
+func (c *part) capture(here place.Place) error {
 	if c.captured {
-		return true
+		return nil
 	}
 	l := c.log
-	at, ok := l.owner.Freeze(wait)
-	if !ok {
-		return false
+	at, err := l.owner.Freeze(here)
+	if err != nil {
+		return err
 	}
 	*c = part{log: l, captured: true, end: at.End, ranges: c.ranges[:0], segments: c.segments[:0], dir: at.Dir}
 	l.capture(c)
@@ -54,7 +55,7 @@ func (c *part) begin(wait bool) bool {
 		c.err = ondisk.ErrLogClosed
 	}
 	c.journaled = c.empty()
-	return true
+	return nil
 }
 
 // bytes is how much was written since the last round.
@@ -78,7 +79,7 @@ func (c *part) syncs() int {
 }
 
 // empty reports whether the previous round already covered everything. This happens when an append
-// between the start of a round and begin requests another round. The segments then need no sync,
+// between the start of a round and capture requests another round. The segments then need no sync,
 // unless the log is leaving the journal.
 func (c *part) empty() bool {
 	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && !c.suspended

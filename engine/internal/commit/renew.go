@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kserver/engine/internal/place"
 	"kserver/engine/journal"
 )
 
@@ -31,7 +32,7 @@ func (c *Committer) leaveFiles() bool {
 	}
 	j.files[j.current].used = j.fileBytes
 	j.mu.Unlock()
-	if !r.place(true) {
+	if !r.reserve(place.OnWorker) {
 		return false
 	}
 	r.write()

@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/parallel"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
@@ -17,10 +18,10 @@ import (
 // round is one commit round. It makes the writes of its logs durable, and invalidates the journal entries of the
 // logs in invalidations. Its steps are
 //
-//	prepare -> for each frame: pack, write, confirm -> sync the other commits' segments -> finish
+//	prepare -> for each frame: pack, write, confirm -> sync the other commits' segments -> end
 //
 // Only a round that needs nothing but one frame writes it while earlier rounds run. A replay stops at the first missing frame, so
-// rounds finish in order.
+// rounds end in order. A step that needs more than its thread's place allows returns place.ErrWouldBlock, and a worker repeats it.
 type round struct {
 	c    *Committer
 	logs []*State
@@ -41,12 +42,7 @@ type progress struct {
 	invalidations []invalidation
 	began         time.Time
 	threads       int     // goroutines that share the work on the logs
-	by            *helper // the event loop whose operations are in flight
-
-	// Guarded by Committer.mu.
-	overlaps bool // see mayBeOverlapped
-	due      bool // see Committer.pause
-	mustWait bool // no event loop can do the next step
+	by            *thread // the event loop whose operations are in flight
 
 	journalReady bool // when the round began
 	dropsJournal bool // the journal was broken then
@@ -83,59 +79,39 @@ func newRound(c *Committer) *round {
 	return r
 }
 
-// start does the steps that need not wait for earlier rounds. With leavesInFlight, the thread does not wait for the frame either.
-func (r *round) start(h *helper, leavesInFlight bool) {
-	c, j := r.c, r.c.journal
+// begin prepares the round and packs its first frame. Earlier rounds may still run.
+func (r *round) begin(here place.Place) error {
+	j := r.c.journal
 	r.journalReady, r.dropsJournal = j.ready.Load(), j.broken.Load() // before the capture; see Suspend
 	r.parts = slices.Grow(r.parts[:0], len(r.logs))[:len(r.logs)]
 	for i, l := range r.logs {
 		r.parts[i].log, r.parts[i].captured = l, false
 	}
-	packed := r.prepare(h == nil) && r.pack(false)
-	if !packed || !leavesInFlight || !r.mayBeOverlapped() {
-		c.pause(r, !packed)
-		return
+	if err := r.prepare(here); err != nil {
+		return err
 	}
-	c.allowOverlap(r)
-	if h != nil && r.submitFrame(h) {
-		return
-	}
-	c.loop.Go(func() {
-		r.write()
-		r.pauseAfterWrite()
-		c.finishDue()
-		c.passOn()
-	})
+	return r.pack(place.OnLoop) // also on a worker: only the oldest round may wait for room in the journal
 }
 
-func (r *round) pauseAfterWrite() {
-	if planted.Is(planted.RoundsUnordered) && r.written {
-		r.acknowledgeTooSoon()
-	}
-	r.c.pause(r, false)
-}
-
-// operationEnded is called for each submitted operation, on any goroutine. The last one calls the event loop back.
+// operationEnded is called for each submitted operation, on any goroutine.
 func (r *round) operationEnded(ran bool) {
 	if !ran {
 		r.refused.Store(true)
 	}
 	if r.inFlight.Add(-1) == 0 {
-		c, h := r.c, r.by
-		r.pauseAfterWrite()
-		c.call(h)
+		r.c.completed(r.by, r)
 	}
 }
 
-// prepare captures the writes of the logs, and chooses those for the journal. Without wait, it returns false if a log is busy.
-func (r *round) prepare(wait bool) bool {
+// prepare captures the writes of the logs, and chooses those for the journal.
+func (r *round) prepare(here place.Place) error {
 	if r.prepared {
-		return true
+		return nil
 	}
-	if wait {
-		parallel.Each(r.threads, r.parts, func(m *part) { m.begin(true) })
-	} else if r.anyPart(func(m *part) bool { return !m.begin(false) }) {
-		return false
+	if here.MayWait() {
+		parallel.Each(r.threads, r.parts, func(m *part) { _ = m.capture(place.OnWorker) }) // it fails only on a loop
+	} else if r.anyPart(func(m *part) bool { return m.capture(here) != nil }) {
+		return place.ErrWouldBlock
 	}
 	if planted.Is(planted.AckBeforeSync) {
 		r.acknowledgeTooSoon()
@@ -143,12 +119,12 @@ func (r *round) prepare(wait bool) bool {
 	r.c.cfg.Device.Begin()
 	r.prepared = true
 	r.choose()
-	return true
+	return nil
 }
 
-// mayBeOverlapped reports whether the round needs nothing but its first frame. Any other round may change what the
+// needsOnlyFrame reports whether the round needs nothing but its first frame. Any other round may change what the
 // next one has to capture.
-func (r *round) mayBeOverlapped() bool {
+func (r *round) needsOnlyFrame() bool {
 	return r.frame != nil && len(r.invalidations) == 0 && !r.anyPart(func(m *part) bool { return !m.journaled })
 }
 
@@ -162,49 +138,48 @@ func (r *round) anyPart(matches func(*part) bool) bool {
 	return false
 }
 
-// proceed does the remaining steps of the oldest round. An event loop stops when it has submitted one, or would have to wait.
-func (r *round) proceed(h *helper) {
-	wait := h == nil
-	r.prepare(true) // an event loop gets no round that has failed to
+// proceed does the remaining steps of the oldest round. A loop stops early, without an error, when it has submitted operations.
+func (r *round) proceed(t *thread) (ended bool, _ error) {
+	if err := r.prepare(t.place); err != nil {
+		return false, err
+	}
 	for r.err == nil {
+		if r.frame == nil {
+			if err := r.pack(t.place); err != nil {
+				return false, err
+			}
+		}
 		switch {
-		case r.frame == nil && !r.pack(wait):
-			r.c.pause(r, true)
-			return
-		case r.frame == nil:
-			r.syncAndFinish(h)
-			return
+		case r.frame == nil: // all frames are durable
+			return r.syncAndEnd(t)
 		case r.written:
 			r.err, r.frame = r.confirm(), nil
-		case wait:
+		case t.place.MayWait():
 			r.write()
 		default:
-			if !r.submitFrame(h) {
-				r.c.pause(r, true)
-			}
-			return
+			return false, r.submitFrame(t)
 		}
 	}
-	r.syncAndFinish(h)
+	return r.syncAndEnd(t)
 }
 
-func (r *round) syncAndFinish(h *helper) {
+func (r *round) syncAndEnd(t *thread) (ended bool, _ error) {
 	unsynced := r.listSyncs()
+	endNeedsWorker := r.err != nil || len(r.invalidations) > 0 || r.dropsJournal || r.threads > 1
 	switch {
-	case h == nil && unsynced:
+	case unsynced && t.place.MayWait():
 		r.err = r.sync()
-	case h == nil:
-	case unsynced && r.submitSyncs(h):
-		return
-	case unsynced || r.err != nil || len(r.invalidations) > 0 || r.dropsJournal || r.threads > 1:
-		r.c.pause(r, true)
-		return
+	case unsynced:
+		return false, r.submitSyncs(t)
+	case endNeedsWorker && !t.place.MayWait():
+		return false, place.ErrWouldBlock
 	}
-	r.finish()
+	r.end()
+	return true, nil
 }
 
-// finish tells the logs the result.
-func (r *round) finish() {
+// end tells the logs the result, and counts the round.
+func (r *round) end() {
 	c, d := r.c, r.c.dir
 	err, bytes, synced := r.err, int64(0), int64(0)
 	for i := range r.parts {
@@ -237,7 +212,14 @@ func (r *round) finish() {
 		}
 	}
 	completeInvalidations(r.invalidations, err)
-	c.retire(r)
+	c.rounds.Add(1)
+	c.logs.Add(uint64(len(r.logs)))
+	c.files.Add(uint64(r.files))
+	c.took.Observe(d.Clock.Now().Sub(r.began))
+	if len(r.logs) > 0 {
+		d.Commits.End()
+	}
+	clear(r.logs)
 }
 
 // acknowledgeTooSoon is for planted bugs.

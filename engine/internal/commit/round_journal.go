@@ -9,6 +9,7 @@ import (
 
 	"kserver/diskpolicy"
 	"kserver/engine/internal/parallel"
+	"kserver/engine/internal/place"
 	"kserver/engine/journal"
 	"kserver/internal/planted"
 )
@@ -95,9 +96,9 @@ func (r *round) unchoose() {
 	}
 }
 
-// pack builds the next frame from the chosen commits that are in none yet, and gives it a place. r.frame is nil if none is left.
-// Without wait, it changes nothing and returns false if the journal needs work first.
-func (r *round) pack(wait bool) bool {
+// pack builds the next frame from the chosen commits that are in none yet, and reserves room for it. r.frame is nil if
+// none is left. It would block if the journal needs work first.
+func (r *round) pack(here place.Place) (err error) {
 	j, w := r.c.journal, &r.writer
 	r.frame = nil
 	w.Begin()
@@ -113,22 +114,24 @@ func (r *round) pack(wait bool) bool {
 			j.refused.Add(1)
 		}
 	}
-	placed := !w.Empty() && !j.broken.Load() && r.place(wait)
-	postponed := !placed && !w.Empty() && !wait
-	if !placed && !w.Empty() && wait {
+	switch {
+	case w.Empty(), !j.broken.Load() && r.reserve(here):
+	case !here.MayWait():
+		err = place.ErrWouldBlock
+	default:
 		j.refused.Add(1)
 		r.c.keeper.missed(1)
 		r.unchoose()
 	}
 	for i := range r.parts {
 		if m := &r.parts[i]; m.packed {
-			m.packed, m.wanted = false, postponed
-			if placed {
+			m.packed, m.wanted = false, err != nil
+			if r.frame != nil {
 				m.journaled, m.seq = true, r.frame.Seq
 			}
 		}
 	}
-	return !postponed
+	return err
 }
 
 // addTo adds the captured ranges to a frame.
@@ -141,12 +144,12 @@ func (c *part) addTo(w *journal.Writer) {
 	}
 }
 
-// place gives the writer's frame a number and a position. A round that finds the keeper behind does some of its work.
+// reserve gives the writer's frame a number and a position, and sets r.frame. A worker that finds the keeper behind does some of its work.
 // That slows the producers to what the device takes, at a fraction of the cost of a sync for each partition.
-func (r *round) place(wait bool) bool {
+func (r *round) reserve(here place.Place) bool {
 	c, frame := r.c, r.writer.Frame()
 	if c.journal.flushIsLate() {
-		if !wait {
+		if !here.MayWait() {
 			return false
 		}
 		c.keeper.makeRoom()
@@ -157,7 +160,7 @@ func (r *round) place(wait bool) bool {
 			r.frame, r.written = frame, false
 			return true
 		}
-		if !wait || !c.keeper.makeRoom() {
+		if !here.MayWait() || !c.keeper.makeRoom() {
 			return false
 		}
 	}
@@ -174,20 +177,20 @@ func (r *round) write() {
 	r.noteWritten(r.writer.Write(r.frame, r.file, r.position, r.copyThreads()))
 }
 
-// submitFrame has an event loop start that write. It returns false if the frame is too large for one thread, or cannot be built.
-func (r *round) submitFrame(h *helper) bool {
+// submitFrame starts that write on an event loop. It would block if the frame is too large for one thread, or cannot be built.
+func (r *round) submitFrame(t *thread) error {
 	if r.copyThreads() > 1 {
-		return false
+		return place.ErrWouldBlock
 	}
 	r.writing = r.c.dir.Clock.Now()
 	encoded, err := r.writer.Encode(r.frame, 1)
 	if err != nil {
-		return false
+		return place.ErrWouldBlock // the worker's write reports the error
 	}
-	r.by = h
+	r.by = t
 	r.inFlight.Store(1)
-	h.Submit(r.file, encoded, r.position, r.wrote)
-	return true
+	t.loop.Submit(r.file, encoded, r.position, r.wrote)
+	return nil
 }
 
 func (r *round) noteWritten(err error) {

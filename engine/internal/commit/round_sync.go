@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kserver/engine/internal/disk"
+	"kserver/engine/internal/place"
 	"kserver/internal/planted"
 )
 
@@ -78,28 +79,28 @@ func (r *round) sync() (err error) {
 	return err
 }
 
-// submitSyncs has an event loop start the syncs. It returns false if they are many, a directory must be opened, or a segment is busy.
-func (r *round) submitSyncs(h *helper) bool {
+// submitSyncs starts the syncs on an event loop. It would block if they are many, a directory must be opened, or a segment is busy.
+func (r *round) submitSyncs(t *thread) error {
 	if len(r.names) > 0 || len(r.segments) > maxSubmittedSyncs {
-		return false
+		return place.ErrWouldBlock
 	}
 	if busy := slices.IndexFunc(r.segments, func(s segmentSync) bool { return !s.TryBeginSync() }); busy >= 0 {
 		for _, s := range r.segments[:busy] {
 			s.EndSync(nil)
 		}
-		return false
+		return place.ErrWouldBlock
 	}
-	r.by = h
+	r.by = t
 	r.inFlight.Store(int32(len(r.segments)))
 	for i := range r.segments {
 		s := &r.segments[i]
-		h.Submit(s.File(), nil, 0, func(ran bool, err error) {
+		t.loop.Submit(s.File(), nil, 0, func(ran bool, err error) {
 			s.EndSync(err)
 			s.done, s.err = ran, err
 			r.operationEnded(ran)
 		})
 	}
-	return true
+	return nil
 }
 
 // maxSubmittedSyncs is the most syncs that an event loop submits. The hand-off costs a larger round little, and on a full volume its

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/internal/planted"
 )
 
@@ -79,7 +80,7 @@ func (c *Committer) invalidate(logs []*State) error {
 // deleted reports whether the log has lost its name. Its entries were invalidated before that, and any later ones of that name belong
 // to another log.
 func (s *State) deleted() bool {
-	at, _ := s.owner.Freeze(true)
+	at, _ := s.owner.Freeze(place.OnWorker)
 	s.owner.Thaw()
 	return at.Deleted
 }
@@ -97,7 +98,7 @@ func (r *round) invalidate() error {
 		}
 	}
 	if !r.writer.Empty() && !j.broken.Load() {
-		if fits = fits && r.place(true); fits {
+		if fits = fits && r.reserve(place.OnWorker); fits {
 			r.write()
 			if err := r.confirm(); err != nil {
 				return err

@@ -3,6 +3,7 @@ package compact
 import (
 	"io"
 
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/protocol/recordbatch"
 )
@@ -45,7 +46,7 @@ func (g *cleaning) mapSegment(s *segment.Segment) (full bool, err error) {
 	defer s.Release()
 	pos := int64(0)
 	if s.Base < g.FirstDirty {
-		b, found, err := s.Locate(f, g.FirstDirty, s.Size(), false)
+		b, found, err := s.Locate(f, g.FirstDirty, s.Size(), place.OnWorker)
 		if err != nil || !found {
 			return false, err
 		}

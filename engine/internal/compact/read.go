@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/pagecache"
@@ -130,7 +131,7 @@ func (r *batchReader) fill(n int64) error {
 	if r.pages.WasCold(r.pos) {
 		r.coldBytes += want
 	}
-	err := ondisk.ReadFull(r.f, r.chunk, r.pos, false)
+	err := ondisk.ReadFull(r.f, r.chunk, r.pos, place.OnWorker)
 	if err != nil {
 		r.chunk = nil
 	}

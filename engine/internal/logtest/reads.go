@@ -9,6 +9,7 @@ import (
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -100,8 +101,8 @@ func PathOf(l *partlog.Log) string { return filepath.Join(l.Dir(), l.TopicPartit
 func HomeOf(l *partlog.Log) *partlog.Dir { return partlog.ViewOf(l).Home() }
 
 // ReadFirst reads as a consumer does and returns the first batch, nil if there is none.
-func ReadFirst(l *partlog.Log, offset, upTo int64, noWait bool) (recordbatch.Batch, error) {
-	info, err := l.ReadRecords(offset, 1, upTo, true, noWait)
+func ReadFirst(l *partlog.Log, offset, upTo int64, here place.Place) (recordbatch.Batch, error) {
+	info, err := l.ReadRecords(offset, 1, upTo, true, here)
 	if err != nil || info.Range == nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -14,7 +15,7 @@ import (
 // EachHeader calls visit for every batch between two positions.
 func EachHeader(f vfs.File, pos, end int64, visit func(b BatchInfo)) error {
 	var w HeaderWalk
-	w.Open(f, end, false)
+	w.Open(f, end, place.OnWorker)
 	defer w.Close()
 	for {
 		b, _, err := w.At(pos)
@@ -66,7 +67,7 @@ func ReadBatch(f vfs.File, at BatchInfo) (recordbatch.Batch, error) {
 		return nil, err
 	}
 	b := make(recordbatch.Batch, at.Size)
-	if err := ReadFull(f, b, at.Position, false); err != nil {
+	if err := ReadFull(f, b, at.Position, place.OnWorker); err != nil {
 		return nil, err
 	}
 	if err := b.CheckCRC(); err != nil {
@@ -122,16 +123,16 @@ var headerBuffers = sync.Pool{New: func() any { b := make([]byte, headerChunk); 
 type HeaderWalk struct {
 	f       vfs.File
 	end     int64 // exclusive
-	noWait  bool
+	here    place.Place
 	buf     *[]byte
 	chunkAt int64
 	chunk   []byte
 }
 
-// Open starts a walk over the first end bytes of f. With noWait, At returns ErrWouldBlock instead of
+// Open starts a walk over the first end bytes of f. On a loop, At returns place.ErrWouldBlock instead of
 // waiting for the disk.
-func (w *HeaderWalk) Open(f vfs.File, end int64, noWait bool) {
-	w.f, w.end, w.noWait = f, end, noWait
+func (w *HeaderWalk) Open(f vfs.File, end int64, here place.Place) {
+	w.f, w.end, w.here = f, end, here
 	w.buf = headerBuffers.Get().(*[]byte)
 }
 
@@ -145,7 +146,7 @@ func (w *HeaderWalk) Verify(b BatchInfo) error {
 	if b.Position >= w.chunkAt && b.End() <= w.chunkAt+int64(len(w.chunk)) {
 		err = v.Write(w.chunk[b.Position-w.chunkAt:][:b.Size])
 	} else {
-		err = ReadPieces(w.f, b.Position, b.End(), w.noWait, v.Write)
+		err = ReadPieces(w.f, b.Position, b.End(), w.here, v.Write)
 	}
 	if errors.Is(err, recordbatch.ErrCRC) {
 		return fmt.Errorf("%w: position %d: %w", ErrCorrupt, b.Position, err)
@@ -157,7 +158,7 @@ func (w *HeaderWalk) Verify(b BatchInfo) error {
 var pieces = sync.Pool{New: func() any { return new([128 << 10]byte) }}
 
 // ReadPieces passes the bytes [from, to) of a file to use, in pieces that are valid during the call. It ends at the first error.
-func ReadPieces(f vfs.File, from, to int64, noWait bool, use func([]byte) error) error {
+func ReadPieces(f vfs.File, from, to int64, here place.Place, use func([]byte) error) error {
 	if from >= to {
 		return nil
 	}
@@ -165,7 +166,7 @@ func ReadPieces(f vfs.File, from, to int64, noWait bool, use func([]byte) error)
 	defer pieces.Put(buf)
 	for ; from < to; from += int64(len(buf)) {
 		p := buf[:min(to-from, int64(len(buf)))]
-		if err := ReadFull(f, p, from, noWait); err != nil {
+		if err := ReadFull(f, p, from, here); err != nil {
 			return err
 		}
 		if err := use(p); err != nil {
@@ -187,7 +188,7 @@ func (w *HeaderWalk) At(pos int64) (BatchInfo, recordbatch.Batch, error) {
 	if pos < w.chunkAt || pos+recordbatch.HeaderSize > w.chunkAt+int64(len(w.chunk)) {
 		w.chunk = (*w.buf)[:min(int64(headerChunk), w.end-pos)]
 		w.chunkAt = pos
-		if err := ReadFull(w.f, w.chunk, pos, w.noWait); err != nil {
+		if err := ReadFull(w.f, w.chunk, pos, w.here); err != nil {
 			w.chunk = nil
 			return BatchInfo{}, nil, err
 		}

@@ -13,7 +13,4 @@ var (
 
 	// ErrLogClosed means that a log was deleted, or its manager was closed.
 	ErrLogClosed = errors.New("log is closed")
-
-	// ErrWouldBlock means that a non-blocking read needs bytes that are not in the page cache.
-	ErrWouldBlock = errors.New("the call would wait for the disk")
 )

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -37,7 +38,7 @@ func GapAllowed(base, nextBase int64, next vfs.File, size int64) (bool, error) {
 // returns false if there is none, or if a batch on the way is out of order or check finds it corrupt.
 func reachesPast(base, nextBase int64, f vfs.File, size int64, check func(BatchInfo) error) (bool, error) {
 	var w HeaderWalk
-	w.Open(f, size, false)
+	w.Open(f, size, place.OnWorker)
 	defer w.Close()
 	for pos, expect := int64(0), nextBase; pos < size; {
 		b, _, err := w.At(pos)

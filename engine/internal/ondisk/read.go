@@ -5,21 +5,22 @@ import (
 	"hash/crc32"
 	"io"
 
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/pagecache"
 )
 
-// ReadFull fills p from position off. It returns io.ErrUnexpectedEOF if the file ends first. With
-// noWait, it returns ErrWouldBlock if the bytes are not in the page cache.
-func ReadFull(f vfs.File, p []byte, off int64, noWait bool) error {
-	if fd := f.Fd(); noWait && fd >= 0 {
+// ReadFull fills p from position off. It returns io.ErrUnexpectedEOF if the file ends first. On a
+// loop, it returns place.ErrWouldBlock if the bytes are not in the page cache.
+func ReadFull(f vfs.File, p []byte, off int64, here place.Place) error {
+	if fd := f.Fd(); !here.MayWait() && fd >= 0 {
 		BeforeRead(f, off, len(p))
 		n, ok, err := pagecache.ReadNoWait(fd, p, off)
 		switch {
 		case err != nil && !errors.Is(err, pagecache.ErrUnsupported):
 			return err
 		case !ok:
-			return ErrWouldBlock
+			return place.ErrWouldBlock
 		case n < len(p):
 			return io.ErrUnexpectedEOF
 		default:
@@ -36,9 +37,9 @@ func ReadFull(f vfs.File, p []byte, off int64, noWait bool) error {
 	return err
 }
 
-// AppendsAtOnce reports whether a write at the end of f, which has size bytes, finds the last page cached.
+// EndIsCached reports whether a write at the end of f, which has size bytes, finds the last page cached.
 // Otherwise the kernel first reads that page from the disk.
-func AppendsAtOnce(f vfs.File, size int64) bool {
+func EndIsCached(f vfs.File, size int64) bool {
 	if size == 0 || f.Fd() < 0 {
 		return true
 	}

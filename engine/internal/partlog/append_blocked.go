@@ -4,67 +4,60 @@ import (
 	"iter"
 
 	"kserver/engine/internal/disk"
+	"kserver/engine/internal/place"
+	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
 
-// blockReason says why an append needs more than a write to the page cache.
+// blockReason is the ErrWouldBlock of an append. It says why the caller's place or budget is not enough.
 type blockReason uint8
 
 const (
-	notBlocked         blockReason = iota
-	blockedByIsolation             // the directory is isolated, so any write may hang
-	blockedByLock                  // a holder of appendMu may be waiting for the disk, or the directory has no free turn
-	blockedByIndex                 // an abort marker goes to the transaction index
-	blockedByRoll                  // a new segment is due
-	blockedBySync                  // earlier segments must be durable first; see outgrownBy
-	blockedByFile                  // a file must be created or opened, or its last page read
-	blockedBySpace                 // the free space must be measured
+	blockedByIsolation blockReason = iota // the directory is isolated, so any write may hang
+	blockedByLock                         // appendMu has a slow holder, or the directory has no free slot
+	blockedByIndex                        // an abort marker goes to the transaction index
+	blockedByRoll                         // a new segment is due
+	blockedBySync                         // earlier segments must be durable first; see outgrownBy
+	blockedByFile                         // a file must be created or opened, or its last page read
+	blockedBySpace                        // the free space must be measured
+	blockedByCost                         // the validation exceeds the budget; this is no wait for the disk, and has no metric
 	blockReasons
 )
 
 // blockReasonNames are the labels of the reasons in the metrics.
 var blockReasonNames = [blockReasons]string{
 	blockedByIsolation: "isolation", blockedByLock: "lock", blockedByIndex: "index", blockedByRoll: "roll",
-	blockedBySync: "sync", blockedByFile: "file", blockedBySpace: "space",
+	blockedBySync: "sync", blockedByFile: "file", blockedBySpace: "space", blockedByCost: "cost",
 }
 
-// writeAtOnce writes b if that only needs cached pages of open files, and otherwise returns why it would block. appendMu is held.
-func (l *Log) writeAtOnce(b checkedBatches, cfg *LogConfig, role fenceRole) (blockReason, error) {
-	s := l.activeLocked()
-	f := s.AcquireIfOpen() // so that the pool does not close the files after the check
-	if f == nil {
-		return blockedByFile, nil
-	}
-	defer s.Release()
-	sum := b.summary()
-	indexEntries := min(sum.batches, 1+len(b)/max(cfg.IndexIntervalBytes, 1))
+func (r blockReason) Error() string { return "the append would block: " + blockReasonNames[r] }
+
+func (r blockReason) Unwrap() error { return ErrWouldBlock }
+
+// needsDisk returns a blockReason unless the append only writes to cached pages of open files. f is the file of the active segment.
+// appendMu is held.
+func (a *pendingAppend) needsDisk(f vfs.File, sum batchSummary) error {
+	l, b := a.log, a.batches
+	indexEntries := min(sum.batches, 1+len(b)/max(a.cfg.IndexIntervalBytes, 1))
 	switch {
 	case sum.aborts:
-		return blockedByIndex, nil
-	case l.mustRoll(cfg, sum, int64(len(b))):
-		return blockedByRoll, nil
+		return blockedByIndex
+	case l.mustRoll(a.cfg, sum, int64(len(b))):
+		return blockedByRoll
 	case len(l.outgrownBy(sum.last)) > 0:
-		return blockedBySync, nil
-	case !s.AppendsAtOnce(f, indexEntries, l.env.NowMs()) || !l.env.FS.HasSpares():
-		return blockedByFile, nil
-	case !l.dir().KnownToFit(len(b), l.classOf(b, role)):
-		return blockedBySpace, nil
+		return blockedBySync
+	case !l.activeLocked().EndIsCached(f, indexEntries, l.env.NowMs()) || !l.env.FS.HasSpares():
+		return blockedByFile
+	case !l.dir().KnownToFit(len(b), l.classOf(b, a.role)):
+		return blockedBySpace
 	}
-	return notBlocked, l.write(b, cfg)
+	return nil
 }
 
-// writeIfRoom writes b unless the disk is full. The caller holds appendMu, and may wait for the disk.
-func (l *Log) writeIfRoom(b checkedBatches, cfg *LogConfig, role fenceRole) error {
-	if !l.dir().HasRoom(len(b), l.classOf(b, role)) {
-		return l.dir().RejectAppend(l.tp, nil)
-	}
-	return l.write(b, cfg)
-}
-
-// writesBriefly reports whether an append may write as a brief holder of appendMu. Coordinators wait for such holders on the event
-// loops, so none may hang in their logs.
-func (a *leaderAppend) writesBriefly() bool {
-	return !a.log.Isolated() || (a.MayHang && a.log.spaceClass() == disk.ForRecords)
+// allowsFastPath reports whether a fast holder of appendMu may write. In an isolated directory that write may hang, so only an attempt
+// risks it, and never in a coordinator's log: coordinators wait for fast holders on the event loops.
+func (l *Log) allowsFastPath(here place.Place) bool {
+	return !l.Isolated() || (here == place.InAttempt && l.spaceClass() == disk.ForRecords)
 }
 
 func isAbortMarker(b recordbatch.Batch) bool {
@@ -75,19 +68,16 @@ func isAbortMarker(b recordbatch.Batch) bool {
 	return !marker.Commit
 }
 
-// NoteUnloadedAppend counts an append that an event loop has not tried, because the log is not loaded.
-func (l *Log) NoteUnloadedAppend() { l.env.blockedAppends[blockedByFile].Add(1) }
-
-// wouldBlock counts an append that an event loop must leave to another thread, and returns its error.
-func (l *Log) wouldBlock(reason blockReason) error {
-	l.env.blockedAppends[reason].Add(1)
-	return ErrWouldBlock
+// RefuseUnloaded counts an append that a loop does not try because the log is not loaded, and returns its ErrWouldBlock.
+func (l *Log) RefuseUnloaded() error {
+	l.env.blockedAppends[blockedByFile].Add(1)
+	return blockedByFile
 }
 
 // BlockedAppends yields each reason for which an append can fail with ErrWouldBlock, and how many have.
 func (e *Env) BlockedAppends() iter.Seq2[string, int64] {
 	return func(yield func(string, int64) bool) {
-		for reason := notBlocked + 1; reason < blockReasons; reason++ {
+		for reason := range blockedByCost {
 			if !yield(blockReasonNames[reason], e.blockedAppends[reason].Load()) {
 				return
 			}

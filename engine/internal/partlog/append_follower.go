@@ -1,10 +1,10 @@
 package partlog
 
 import (
-	"cmp"
 	"fmt"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 )
 
 // AppendAsFollower appends batches exactly as the leader wrote them, including offsets and epochs. b
@@ -15,130 +15,73 @@ import (
 // Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On
 // error, no part of b is in the log, unless b reaches 2^31 offsets past the log end: then its first batches may be.
 func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.AsFollower(leaderEpoch).append(b, nil)
+	return l.AsFollower(leaderEpoch).append(place.OnWorker, b, nil)
 }
 
 // AppendRestored is AppendAsFollower for a leader that copies its records from a backup or from another cluster.
 func (l *Log) AppendRestored(b []byte, leaderEpoch int32) error {
-	_, err := l.AsLeader(leaderEpoch).append(b, nil)
+	_, err := l.AsLeader(leaderEpoch).append(place.OnWorker, b, nil)
 	return err
 }
 
 // append implements AppendAsFollower and AppendRestored. g may be nil.
-func (w Writer) append(b []byte, g *CommitGroup) (AppendInfo, error) {
-	l := w.log
-	appends := &l.dir().Appends
-	appends.Begin()
-	defer appends.End()
-	if err := l.prepareForAppends(); err != nil {
-		return AppendInfo{}, err
+func (w Writer) append(here place.Place, b []byte, g *CommitGroup) (AppendInfo, error) {
+	o := AppendOptions{LeaderEpoch: w.epoch, Origin: originReplication, Place: here, Group: g}
+	a := pendingAppend{AppendOptions: o, log: w.log, role: w.role}
+	return a.run(b)
+}
+
+// replicate is the part of a follower's append that holds no lock. It needs no slot of an isolated directory, which has its own fetchers.
+func (a *pendingAppend) replicate(b []byte, open bool) (err error) {
+	l := a.log
+	if !open {
+		if err := l.prepareForAppends(); err != nil {
+			return err
+		}
 	}
-	batches, err := checkBatches(b)
-	if err != nil {
-		return AppendInfo{}, err
+	if a.batches, err = checkBatches(b); err != nil {
+		return err
 	}
-	if len(batches) == 0 {
-		end := l.logEnd.Load()
-		return AppendInfo{
-			FirstOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: w.epoch,
-		}, nil
+	end := l.logEnd.Load()
+	if len(a.batches) == 0 {
+		a.info.FirstOffset, a.info.LastOffset, a.info.LogStartOffset = end, end-1, l.logStart.Load()
+		return nil
 	}
-	appendPart := func(part checkedBatches) (AppendInfo, error) {
-		l.appendMu.Lock()
-		return w.appendAndUnlock(part, g)
-	}
-	sum := batches.summary()
-	if ondisk.FitsSegment(l.logEnd.Load(), sum.last) {
-		return appendPart(batches)
+	sum := a.batches.summary()
+	switch fits := ondisk.FitsSegment(end, sum.last); {
+	case fits && a.Place.MayWait():
+		return a.slowPath()
+	case fits:
+		return a.fastPath()
+	case !a.Place.MayWait():
+		return blockedByRoll
 	}
 	// Together, the batches could leave a gap that only the last of them justifies, and a truncation could remove that one.
-	var info AppendInfo
-	for _, batch := range batches.all() {
-		if info, err = appendPart(checkedBatches(batch)); err != nil {
-			break
+	for _, batch := range a.batches.all() {
+		a.batches = checkedBatches(batch)
+		if err := a.slowPath(); err != nil {
+			return err
 		}
 	}
-	info.FirstOffset = sum.first
-	return info, err
+	a.info.FirstOffset = sum.first
+	return nil
 }
 
-// tryAppend implements TryAppendAsFollower.
-func (w Writer) tryAppend(b []byte, g *CommitGroup) (AppendInfo, error) {
-	l := w.log
-	switch {
-	case !l.isLoaded() || l.dirState() == DirPending:
-		return AppendInfo{}, l.wouldBlock(blockedByFile)
-	case l.Isolated():
-		return AppendInfo{}, l.wouldBlock(blockedByIsolation)
-	}
-	batches, err := checkBatches(b)
-	if err != nil || len(batches) == 0 {
-		return AppendInfo{}, cmp.Or(err, ErrWouldBlock)
-	}
-	appends := &l.dir().Appends
-	appends.Begin()
-	defer appends.End()
-	if !l.appendMu.TryLockBriefly() {
-		return AppendInfo{}, l.wouldBlock(blockedByLock)
-	}
-	return w.appendAndUnlock(batches, g)
-}
-
-// appendAndUnlock appends as either kind of holder of appendMu.
-func (w Writer) appendAndUnlock(b checkedBatches, g *CommitGroup) (AppendInfo, error) {
-	l, cfg := w.log, w.log.cfg.Load()
-	relaxedEnd := int64(-1)
-	info, err := w.check(b)
-	if err == nil {
-		err = w.write(b, cfg)
-	}
-	if err == nil {
-		relaxedEnd = l.afterWrite(cfg, info.LastOffset+1, g)
-	}
-	l.appendMu.Unlock()
-	if relaxedEnd >= 0 {
-		l.advanceDurable(relaxedEnd)
-	}
-	return info, err
-}
-
-func (w Writer) write(b checkedBatches, cfg *LogConfig) error {
-	l := w.log
-	if !l.appendMu.brief() {
-		return l.writeIfRoom(b, cfg, w.role)
-	}
-	reason, err := l.writeAtOnce(b, cfg, w.role)
-	if reason != notBlocked {
-		return l.wouldBlock(reason)
-	}
-	return err
-}
-
-// check returns the offsets of b if it may continue the log. appendMu is held.
-func (w Writer) check(b checkedBatches) (info AppendInfo, _ error) {
-	l := w.log
-	if err := l.usableLocked(); err != nil {
-		return info, err
-	}
-	if err := w.checkFence(); err != nil {
-		return info, err
-	}
+// checkOffsets verifies that the batches follow the log's end, and are from no later epoch than their leader. appendMu is held.
+func (a *pendingAppend) checkOffsets() error {
+	l := a.log
+	a.cfg = l.cfg.Load()
 	next := l.logEnd.Load()
-	info = AppendInfo{FirstOffset: -1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: w.epoch}
-	for _, batch := range b.all() {
+	for _, batch := range a.batches.all() {
 		if batch.BaseOffset() < next {
-			return info, fmt.Errorf("%w: %s: batch starts at offset %d, but the log end offset is %d",
+			return fmt.Errorf("%w: %s: batch starts at offset %d, but the log end offset is %d",
 				ErrUnexpectedOffset, l.tp, batch.BaseOffset(), next)
 		}
-		if batch.PartitionLeaderEpoch() > w.epoch {
-			return info, fmt.Errorf("%w: %s: batch has leader epoch %d, which is newer than the leader's epoch %d",
-				ErrFencedEpoch, l.tp, batch.PartitionLeaderEpoch(), w.epoch)
-		}
-		if info.FirstOffset < 0 {
-			info.FirstOffset = batch.BaseOffset()
+		if batch.PartitionLeaderEpoch() > a.LeaderEpoch {
+			return fmt.Errorf("%w: %s: batch has leader epoch %d, which is newer than the leader's epoch %d",
+				ErrFencedEpoch, l.tp, batch.PartitionLeaderEpoch(), a.LeaderEpoch)
 		}
 		next = batch.NextOffset()
 	}
-	info.LastOffset = next - 1
-	return info, nil
+	return nil
 }

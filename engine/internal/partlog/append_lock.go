@@ -4,11 +4,12 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+
+	"kserver/engine/internal/place"
 )
 
-// appendLock is a mutex that tells two kinds of holders apart. One that takes it with Lock may wait for the
-// disk meanwhile. A brief holder only uses memory and the page cache. An event loop can therefore wait for its
-// turn among brief holders, and leave the work to a worker when there is a holder of the other kind.
+// appendLock is a mutex with two kinds of holders. A slow holder may wait for the disk, and a fast holder uses only memory and the
+// page cache. So an event loop can wait for fast holders, and leaves its work to a worker if there is a slow one.
 //
 // A sync.RWMutex in front of the mutex would do the same, but makes every log 64 bytes larger.
 type appendLock struct {
@@ -17,29 +18,31 @@ type appendLock struct {
 }
 
 const (
-	oneTrying = 1       // a caller of TryLockBriefly that waits for mu
-	slowHolds = 1 << 14 // the holder has called Lock
-	oneSlow   = 1 << 15 // a caller of Lock that holds mu, or waits for it
+	oneLoop   = 1       // an event loop waits for mu
+	slowHolds = 1 << 14 // the holder is slow
+	oneSlow   = 1 << 15 // a caller of Lock holds mu, or waits for it
 )
 
+// Lock makes a worker a slow holder.
 func (a *appendLock) Lock() {
 	a.users.Add(oneSlow)
-	for a.mu.Lock(); a.users.Load()%slowHolds > 0; a.mu.Lock() { // they go first, and no more join them
+	for a.mu.Lock(); a.users.Load()%slowHolds > 0; a.mu.Lock() { // the waiting loops go first, and no more join them
 		a.mu.Unlock()
 		runtime.Gosched()
 	}
 	a.users.Add(slowHolds)
 }
 
-// LockBriefly takes the lock for a holder that does not wait for the disk.
-func (a *appendLock) LockBriefly() { a.mu.Lock() }
-
-// TryLockBriefly is LockBriefly, but fails if a caller of Lock holds the lock or waits for it.
-func (a *appendLock) TryLockBriefly() bool {
+// LockFast makes the caller a fast holder. On a loop, it fails if a slow holder has the lock or waits for it.
+func (a *appendLock) LockFast(here place.Place) bool {
+	if here.MayWait() {
+		a.mu.Lock()
+		return true
+	}
 	for users := a.users.Load(); users < slowHolds-1; users = a.users.Load() {
-		if a.users.CompareAndSwap(users, users+oneTrying) {
+		if a.users.CompareAndSwap(users, users+oneLoop) {
 			a.mu.Lock()
-			a.users.Add(-oneTrying)
+			a.users.Add(-oneLoop)
 			return true
 		}
 	}
@@ -55,12 +58,9 @@ func (a *appendLock) wasFree() bool {
 	return free
 }
 
-// brief tells the holder whether it must not wait for the disk.
-func (a *appendLock) brief() bool { return a.users.Load()&slowHolds == 0 }
-
 // Unlock releases the lock for either kind of holder.
 func (a *appendLock) Unlock() {
-	if !a.brief() {
+	if a.users.Load()&slowHolds != 0 {
 		a.users.Add(-oneSlow - slowHolds)
 	}
 	a.mu.Unlock()

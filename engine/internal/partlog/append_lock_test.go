@@ -10,6 +10,7 @@ import (
 
 	. "kserver/engine"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/protocol/recordbatch"
@@ -17,7 +18,7 @@ import (
 
 // An append that must not wait does nothing but write, and is refused while the lock's holder may wait for the
 // disk. A refused batch can be appended again, although its validation has stamped it.
-func TestAppendNoWait(t *testing.T) {
+func TestAppendOnLoop(t *testing.T) {
 	disk := vfs.NewFault(vfs.NewMem())
 	m := openManager(t, Config{FS: disk, Stepped: true})
 	defer m.Close()
@@ -31,7 +32,7 @@ func TestAppendNoWait(t *testing.T) {
 		b := batchSpec{PadBytes: 100}.Build(t)
 		sent := bytes.Clone(b)
 		before := len(disk.Log())
-		_, err := l.AppendAsLeader(b, AppendOptions{NoWait: true})
+		_, err := l.AppendAsLeader(b, AppendOptions{Place: place.OnLoop})
 		for _, op := range disk.Log()[before:] {
 			if err != nil || !strings.HasPrefix(op, string(vfs.OpWrite)) {
 				t.Fatalf("%s, with the result %v", op, err)
@@ -49,7 +50,7 @@ func TestAppendNoWait(t *testing.T) {
 	}
 
 	must(t, whileLocked(l, func() {
-		if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{NoWait: true}); !errors.Is(err, ErrWouldBlock) {
+		if _, err := l.AppendAsLeader(batchSpec{}.Build(t), AppendOptions{Place: place.OnLoop}); !errors.Is(err, ErrWouldBlock) {
 			t.Errorf("with the lock held: %v", err)
 		}
 		if first := l.FirstOpenTxnOffset(); first != partlog.NoOffset { // a listener calls it with the lock held
@@ -63,7 +64,7 @@ func TestAppendNoWait(t *testing.T) {
 }
 
 // The same holds for a follower, however many batches it appends at once.
-func TestTryAppendAsFollower(t *testing.T) {
+func TestFollowerAppendOnLoop(t *testing.T) {
 	disk := vfs.NewFault(vfs.NewMem())
 	m := openManager(t, Config{FS: disk, Stepped: true})
 	defer m.Close()
@@ -83,7 +84,7 @@ func TestTryAppendAsFollower(t *testing.T) {
 	disk.StartLog()
 	for i := range 100 {
 		b, before := nextBatches(1+i%70), len(disk.Log())
-		_, err := g.TryAppendAsFollower(l, b, 0)
+		_, err := g.AppendAsFollower(place.OnLoop, l, b, 0)
 		for _, op := range disk.Log()[before:] {
 			if err != nil || !strings.HasPrefix(op, string(vfs.OpWrite)) {
 				t.Fatalf("%s, with the result %v", op, err)
@@ -91,7 +92,7 @@ func TestTryAppendAsFollower(t *testing.T) {
 		}
 		if errors.Is(err, ErrWouldBlock) {
 			refused++
-			_, err = g.AppendAsFollower(l, b, 0)
+			_, err = g.AppendAsFollower(place.OnWorker, l, b, 0)
 		}
 		must(t, err)
 	}
@@ -99,7 +100,7 @@ func TestTryAppendAsFollower(t *testing.T) {
 		t.Errorf("%d of %d records in %d segments, %d appends refused", l.LogEndOffset(), next, n, refused)
 	}
 	must(t, whileLocked(l, func() {
-		if _, err := g.TryAppendAsFollower(l, nextBatches(1), 0); !errors.Is(err, ErrWouldBlock) {
+		if _, err := g.AppendAsFollower(place.OnLoop, l, nextBatches(1), 0); !errors.Is(err, ErrWouldBlock) {
 			t.Errorf("with the lock held: %v", err)
 		}
 	}))
@@ -147,7 +148,7 @@ func TestRepeatedAppendKeepsItsValidation(t *testing.T) {
 			l := create(t, m, testTP, cfg)
 			appendBatch(t, l, batchSpec{TS: 1})
 			inspector := &countingInspector{err: tc.rejection}
-			o := AppendOptions{LeaderEpoch: l.LatestEpoch(), NoWait: true, Inspector: inspector, Validation: new(Validation)}
+			o := AppendOptions{LeaderEpoch: l.LatestEpoch(), Place: place.OnLoop, Inspector: inspector, Validation: new(Validation)}
 			b := batchSpec{TS: createTime, PID: 1}.Build(t)
 			b.SetMaxTimestamp(createTime - 1)
 			var err error
@@ -163,7 +164,7 @@ func TestRepeatedAppendKeepsItsValidation(t *testing.T) {
 				tc.between(&cfg)
 				l.SetConfig(cfg)
 			}
-			o.NoWait = false
+			o.Place = place.OnWorker
 			info, err := l.AppendAsLeader(moved, o)
 			if !errors.Is(err, tc.rejection) || inspector.calls != tc.validations {
 				t.Fatalf("%v after %d validations", err, inspector.calls)

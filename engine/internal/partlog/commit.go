@@ -4,19 +4,18 @@ import (
 	"slices"
 
 	"kserver/engine/internal/commit"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 )
 
 // committedLog implements commit.Owner.
 type committedLog struct{ *Log }
 
-func (l committedLog) Freeze(wait bool) (_ commit.Frozen, ok bool) {
-	if wait {
-		l.appendMu.LockBriefly()
-	} else if !l.appendMu.TryLockBriefly() {
-		return commit.Frozen{}, false
+func (l committedLog) Freeze(here place.Place) (commit.Frozen, error) {
+	if !l.appendMu.LockFast(here) {
+		return commit.Frozen{}, ErrWouldBlock
 	}
-	return commit.Frozen{End: l.logEnd.Load(), Dir: l.path, Deleted: l.access == accessDeleted}, true
+	return commit.Frozen{End: l.logEnd.Load(), Dir: l.path, Deleted: l.access == accessDeleted}, nil
 }
 
 func (l committedLog) Thaw() { l.appendMu.Unlock() }

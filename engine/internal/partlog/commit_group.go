@@ -5,6 +5,7 @@ import (
 
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/commit"
+	"kserver/engine/internal/place"
 )
 
 // A CommitGroup lets appends to several logs share a commit round: they request it together, with
@@ -20,14 +21,10 @@ type CommitGroup struct {
 // sync, so the disk may as well begin while the rest is written.
 const CommitGroupBytes = 1 << 20
 
-// AppendAsFollower is Log.AppendAsFollower as part of the group.
-func (g *CommitGroup) AppendAsFollower(l *Log, b []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.AsFollower(leaderEpoch).append(b, g)
-}
-
-// TryAppendAsFollower is AppendAsFollower for an event loop. It returns ErrWouldBlock unless a write to the page cache is enough.
-func (g *CommitGroup) TryAppendAsFollower(l *Log, b []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.AsFollower(leaderEpoch).tryAppend(b, g)
+// AppendAsFollower is Log.AppendAsFollower as part of the group. On a loop, it fails with ErrWouldBlock unless a write to the page
+// cache is enough.
+func (g *CommitGroup) AppendAsFollower(here place.Place, l *Log, b []byte, leaderEpoch int32) (AppendInfo, error) {
+	return l.AsFollower(leaderEpoch).append(here, b, g)
 }
 
 // request asks for a round that covers everything written to l so far: with the next Commit, or at
@@ -42,17 +39,17 @@ func (g *CommitGroup) request(l *Log) {
 
 // AppendRestored is like Log.AppendRestored.
 func (g *CommitGroup) AppendRestored(l *Log, b []byte, leaderEpoch int32) error {
-	_, err := l.AsLeader(leaderEpoch).append(b, g)
+	_, err := l.AsLeader(leaderEpoch).append(place.OnWorker, b, g)
 	return err
 }
 
 // Commit requests a round for the appends since the last call, in each of their log directories. It
 // does not wait for the rounds.
-func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Ask) }
+func (g *CommitGroup) Commit() { g.commit((*commit.Committer).RequestRound) }
 
-// CommitOn is like Commit, but an event loop does the rounds if that suits, which saves two hand-offs. The loop may be nil.
+// CommitOn is like Commit, but an event loop does the rounds if it can, which saves two hand-offs. The loop may be nil.
 func (g *CommitGroup) CommitOn(loop background.EventLoop) {
-	g.commit(func(c *commit.Committer) { c.AskFrom(loop) })
+	g.commit(func(c *commit.Committer) { c.RequestRoundOn(loop) })
 }
 
 func (g *CommitGroup) commit(start func(*commit.Committer)) {

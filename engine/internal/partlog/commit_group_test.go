@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	. "kserver/engine"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -17,7 +18,7 @@ func TestCommitGroup(t *testing.T) {
 		l := create(t, m, TopicPartition{Topic: "t", Partition: int32(len(logs))}, DefaultLogConfig())
 		l.Follow(1)
 		m.Step()
-		if _, err := g.AppendAsFollower(l, batch, 1); err != nil {
+		if _, err := g.AppendAsFollower(place.OnWorker, l, batch, 1); err != nil {
 			t.Fatal(err)
 		}
 		logs = append(logs, l)

@@ -15,7 +15,7 @@
 //	Uploading  the object store: reads whole segments, and keeps records for a Pin
 //	Control    the owner: creates, maintains, retires and closes the log
 //
-// Within the package, an operation with several steps is a type whose methods are those steps: leaderAppend, logRead, logCut,
+// Within the package, an operation with several steps is a type whose methods are those steps: pendingAppend, logRead, logCut,
 // restart, retention, loader and checkpointWork.
 //
 // # Concurrency

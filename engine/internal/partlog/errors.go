@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/producer"
 )
 
@@ -62,10 +63,10 @@ var (
 	// offsets than a segment, or the log does not end at AppendOptions.AtOffset.
 	ErrUnexpectedOffset = errors.New("batch does not continue the log")
 
-	// ErrCostly: validating the batch needs more work than AppendOptions.MaxDecompressed allows. Nothing was
-	// appended; without the limit the same append may succeed.
-	ErrCostly = errors.New("batch is too expensive to validate")
-
-	// ErrWouldBlock: a call that must not wait for the disk would have had to. It has changed nothing.
-	ErrWouldBlock = ondisk.ErrWouldBlock
+	// ErrWouldBlock: the call needs more than its caller's place allows. It has changed nothing, and a worker can repeat it.
+	ErrWouldBlock = place.ErrWouldBlock
+	// ErrCostly is the ErrWouldBlock of a batch whose validation exceeds AppendOptions.MaxDecompressed.
+	ErrCostly error = blockedByCost
+	// ErrMayHang is the ErrWouldBlock of an append to an isolated directory. It may succeed in place.InAttempt.
+	ErrMayHang error = blockedByIsolation
 )

@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"kserver/engine/internal/place"
 	"kserver/internal/planted"
 )
 
@@ -68,7 +69,7 @@ func (l *Log) AwaitChanges() {
 	if !l.isLoaded() { // no change is running, and a load could hold the lock for a long time
 		return
 	}
-	l.appendMu.LockBriefly()
+	l.appendMu.LockFast(place.OnWorker)
 	defer l.appendMu.Unlock()
 }
 

@@ -29,7 +29,7 @@ func (r logRead) checkGap(s, next *segment.Segment) error {
 	if s.GapKnown() || (!marked && l.cfg.Load().Compact) {
 		return nil
 	}
-	if r.noWait {
+	if !r.here.MayWait() {
 		return ErrWouldBlock
 	}
 	if allowed, err := s.GapAllowed(next); err != nil {

@@ -12,6 +12,7 @@ import (
 	"kserver/engine/internal/compact"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -357,7 +358,7 @@ func (l loader) checkLastOffsets(recoveryPoint, end int64) error {
 		return err
 	}
 	defer active.Release()
-	b, found, err := active.Locate(f, recoveryPoint-1, active.Size(), false)
+	b, found, err := active.Locate(f, recoveryPoint-1, active.Size(), place.OnWorker)
 	if err == nil && found && b.LastOffset != recoveryPoint-1 {
 		err = fmt.Errorf("%w: %s: the batch at position %d has the offsets up to %d, but the log once ended at offset %d",
 			ErrCorrupt, active.Path(), b.Position, b.LastOffset, recoveryPoint)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
@@ -20,7 +21,7 @@ func (l *Log) Producers() []producer.Info {
 	if l.awaitLoaded() != nil {
 		return nil
 	}
-	l.appendMu.LockBriefly()
+	l.appendMu.LockFast(place.OnWorker)
 	defer l.appendMu.Unlock()
 	return l.tier.withoutForeign(l.producers).All()
 }
@@ -31,7 +32,7 @@ func (l *Log) OpenTxns() []producer.Info {
 	if !l.Loaded() || l.awaitLoaded() != nil {
 		return nil
 	}
-	l.appendMu.LockBriefly()
+	l.appendMu.LockFast(place.OnWorker)
 	defer l.appendMu.Unlock()
 	return l.producers.OpenTxns()
 }
@@ -155,7 +156,7 @@ func (l *Log) GuardTxn(b recordbatch.Batch) (*producer.TxnGuard, error) {
 	if err := l.Load(); err != nil {
 		return nil, err
 	}
-	l.appendMu.LockBriefly()
+	l.appendMu.LockFast(place.OnWorker)
 	defer l.appendMu.Unlock()
 	return l.producers.Guard(b, l.env.NowMs()), nil
 }

@@ -12,6 +12,7 @@ import (
 	"kserver/engine/internal/logtest"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/place"
 	"kserver/pagecache"
 )
 
@@ -197,7 +198,7 @@ func TestMarkedRecordsThatRotAreNotServed(t *testing.T) {
 			}
 		},
 		"a read on a loop": func(_ *markedLog, r *Range) {
-			_ = ondisk.ReadFull(partlog.SegmentOf(r).File(), make([]byte, r.Len()), 0, true)
+			_ = ondisk.ReadFull(partlog.SegmentOf(r).File(), make([]byte, r.Len()), 0, place.OnLoop)
 		},
 	} {
 		for _, batch := range []int{1, markedBatches - 1} {

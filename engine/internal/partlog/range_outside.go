@@ -2,6 +2,7 @@ package partlog
 
 import (
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/pagecache"
@@ -30,9 +31,9 @@ func NewRange(f OutsideFile, size int) *Range {
 // openWalk starts a walk over the batch headers of the range's file. The caller closes it.
 func (r *Range) openWalk(w *ondisk.HeaderWalk) {
 	if r.outside != nil {
-		w.Open(r.file, r.offset+int64(r.size), false)
+		w.Open(r.file, r.offset+int64(r.size), place.OnWorker)
 	} else {
-		w.Open(r.file, r.segment.Size(), false)
+		w.Open(r.file, r.segment.Size(), place.OnWorker)
 	}
 }
 

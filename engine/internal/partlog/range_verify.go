@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
@@ -181,7 +182,7 @@ func (r *Range) verifiedEnd() int64 { return r.offset + int64(r.verified.done) }
 
 // verifyUpTo reads and verifies what is not yet verified below the position end.
 func (r *Range) verifyUpTo(end int64) error {
-	return ondisk.ReadPieces(r.file, r.verifiedEnd(), end, false, r.verifyNext)
+	return ondisk.ReadPieces(r.file, r.verifiedEnd(), end, place.OnWorker, r.verifyNext)
 }
 
 // verifyNext verifies the bytes that follow the verified ones.
@@ -221,7 +222,7 @@ func (r *Range) offsetAt(position int64) (int64, error) {
 		return cmp.Or(r.segment.Bound(), r.log.LogEndOffset()), nil
 	}
 	var base [8]byte
-	err := ondisk.ReadFull(r.file, base[:], position, false)
+	err := ondisk.ReadFull(r.file, base[:], position, place.OnWorker)
 	return int64(binary.BigEndian.Uint64(base[:])), err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	. "kserver/engine"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -25,7 +26,7 @@ func consumeUnchecked(t *testing.T, m *LogManager, l *Log, offset int64, maxByte
 		if m.Step(); fetches > 100 {
 			return got, fmt.Errorf("the consumer neither gets past offset %d nor an error", offset)
 		}
-		info, err := l.ReadRecords(offset, maxBytes, l.LogEndOffset(), true, false)
+		info, err := l.ReadRecords(offset, maxBytes, l.LogEndOffset(), true, place.OnWorker)
 		if err != nil {
 			return got, err
 		}

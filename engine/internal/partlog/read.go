@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 )
 
@@ -32,7 +33,7 @@ type ReadInfo struct {
 // (KIP-74); without it, the result is then empty.
 //
 // The lookup may read the index or batch headers from disk if they are not in the page cache. Use
-// ReadNoWait where blocking is not allowed.
+// ReadOnLoop where blocking is not allowed.
 //
 // Errors: ErrOffsetOutOfRange (offset below the log start or above the log end), ErrOffsetMoved,
 // ErrCorrupt, ErrStorage, ErrLogClosed.
@@ -40,24 +41,25 @@ func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (Re
 	return logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch}.run()
 }
 
-// ReadNoWait is like Read, but returns ErrWouldBlock instead of waiting for the disk, opening a file,
+// ReadOnLoop is like Read, but returns ErrWouldBlock instead of waiting for the disk, opening a file,
 // or waiting for a lock that is held meanwhile.
-func (l *Log) ReadNoWait(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
-	return logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, noWait: true}.run()
+func (l *Log) ReadOnLoop(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
+	return logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, here: place.OnLoop}.run()
 }
 
 // logRead carries one read through its steps: findPositions in memory, then readPinned in one segment.
 type logRead struct {
 	log                    *Log
 	offset, maxBytes, upTo int64
-	minOneBatch, noWait    bool
+	minOneBatch            bool
+	here                   place.Place
 	belowStart             bool // also read what the segments have below the log start offset
 }
 
 func (r logRead) run() (ReadInfo, error) {
 	l := r.log
 	if !l.isLoaded() {
-		if r.noWait {
+		if !r.here.MayWait() {
 			return ReadInfo{}, ErrWouldBlock
 		}
 		if err := l.Load(); err != nil {
@@ -101,7 +103,7 @@ func (r logRead) once() (ReadInfo, error) {
 		return none, err
 	}
 	s := p.segment
-	if _, err := s.AcquireToRead(r.noWait); err != nil {
+	if _, err := s.AcquireToRead(r.here); err != nil {
 		return none, l.readFailed(err)
 	}
 	info, err := r.readPinned(p)
@@ -204,7 +206,7 @@ func (r logRead) readPinned(p readPositions) (_ ReadInfo, err error) {
 	s := p.segment
 	f := s.File()
 	if p.start < 0 {
-		b, found, err := s.Locate(f, r.offset, p.size, r.noWait)
+		b, found, err := s.Locate(f, r.offset, p.size, r.here)
 		if err != nil {
 			return ReadInfo{}, err
 		}
@@ -220,7 +222,7 @@ func (r logRead) readPinned(p readPositions) (_ ReadInfo, err error) {
 		p.start, p.startBase, p.firstBatch, p.empty = b.Position, b.BaseOffset, b.Size, b.Empty
 	}
 	if p.end < 0 {
-		b, found, err := s.Locate(f, r.upTo, p.size, r.noWait)
+		b, found, err := s.Locate(f, r.upTo, p.size, r.here)
 		if err != nil {
 			return ReadInfo{}, err
 		}

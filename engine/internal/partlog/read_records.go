@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 )
 
@@ -15,18 +16,18 @@ import (
 // which it may mistake for the end of the topic. Followers use Read, because they replicate every
 // batch.
 //
-// With noWait it returns ErrWouldBlock instead of waiting for the disk or skipping many batches.
+// On a loop, it returns ErrWouldBlock instead of waiting for the disk or skipping many batches.
 //
 // Errors: those of Read.
-func (l *Log) ReadRecords(offset int64, maxBytes int, upTo int64, minOneBatch, noWait bool) (ReadInfo, error) {
+func (l *Log) ReadRecords(offset int64, maxBytes int, upTo int64, minOneBatch bool, here place.Place) (ReadInfo, error) {
 	for {
-		info, err := logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, noWait: noWait}.run()
+		info, err := logRead{log: l, offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, here: here}.run()
 		if err != nil || info.Range == nil || !info.Empty {
 			return info, err
 		}
-		search := recordSearch{at: info.StartOffset, upTo: upTo, maxSkips: math.MaxInt, noWait: noWait}
-		if noWait {
-			search.maxSkips = maxNoWaitSkips
+		search := recordSearch{at: info.StartOffset, upTo: upTo, maxSkips: math.MaxInt, here: here}
+		if !here.MayWait() {
+			search.maxSkips = maxLoopSkips
 		}
 		err = search.run(l.segmentList())
 		if err == nil && search.at == info.StartOffset {
@@ -40,8 +41,8 @@ func (l *Log) ReadRecords(offset int64, maxBytes int, upTo int64, minOneBatch, n
 	}
 }
 
-// maxNoWaitSkips is how many empty batches a non-blocking read may skip.
-const maxNoWaitSkips = 64
+// maxLoopSkips is how many empty batches a non-blocking read may skip.
+const maxLoopSkips = 64
 
 // recordSearch looks for a batch with records for consumers.
 type recordSearch struct {
@@ -50,7 +51,7 @@ type recordSearch struct {
 	at       int64
 	upTo     int64
 	maxSkips int // how many more batches may be skipped
-	noWait   bool
+	here     place.Place
 }
 
 // run searches from the batch at q.at. It returns ErrWouldBlock, or segment.ErrGone if compaction or
@@ -74,18 +75,18 @@ func (q *recordSearch) run(segments []*segment.Segment) error {
 
 // searchSegment searches one segment. done is false if the search continues in the next segment.
 func (q *recordSearch) searchSegment(s *segment.Segment) (done bool, err error) {
-	f, err := s.AcquireToRead(q.noWait)
+	f, err := s.AcquireToRead(q.here)
 	if err != nil {
 		return false, err
 	}
 	defer s.Release()
 	size := s.Size()
-	b, found, err := s.Locate(f, q.at, size, q.noWait)
+	b, found, err := s.Locate(f, q.at, size, q.here)
 	if err != nil || !found {
 		return false, err
 	}
 	var w ondisk.HeaderWalk
-	w.Open(f, size, q.noWait)
+	w.Open(f, size, q.here)
 	defer w.Close()
 	for b.LastOffset < q.upTo {
 		q.at = b.BaseOffset

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	. "kserver/engine"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -13,8 +14,8 @@ import (
 // blocking and non-blocking.
 func wantFirst(t *testing.T, l *Log, offset, upTo, base, last int64) {
 	t.Helper()
-	for _, noWait := range []bool{false, true} {
-		b, err := readFirst(l, offset, upTo, noWait)
+	for _, here := range []place.Place{place.OnWorker, place.OnLoop} {
+		b, err := readFirst(l, offset, upTo, here)
 		if err != nil || b == nil || b.BaseOffset() != base || b.LastOffset() != last {
 			t.Errorf("a consumer at %d, up to %d, gets %v, %v, want offsets %d to %d", offset, upTo, b, err, base, last)
 		}
@@ -67,8 +68,8 @@ func TestConsumersPassOverMarkers(t *testing.T) {
 	m := openManager(t, Config{FS: vfs.NewMem()})
 	defer m.Close()
 	l := create(t, m, testTP, cfg)
-	const maxNoWaitSkips = 64
-	for i := range int64(maxNoWaitSkips + 2) {
+	const maxLoopSkips = 64
+	for i := range int64(maxLoopSkips + 2) {
 		appendMarker(t, l, txnMarker(t, 1+i, 0, i%2 == 0, 1))
 	}
 	end := l.LogEndOffset()
@@ -79,10 +80,10 @@ func TestConsumersPassOverMarkers(t *testing.T) {
 	wantFirst(t, l, end-1, end+2, end, end+1)
 	wantFirst(t, l, 2, end+2, end, end+1)
 	wantFirst(t, l, end+2, end+3, end+2, end+2)
-	if _, err := readFirst(l, 0, end+2, true); !errors.Is(err, ErrWouldBlock) {
+	if _, err := readFirst(l, 0, end+2, place.OnLoop); !errors.Is(err, ErrWouldBlock) {
 		t.Errorf("a read over %d markers that must not wait: %v", end, err)
 	}
-	if b, err := readFirst(l, 0, end+2, false); err != nil || b.BaseOffset() != end {
+	if b, err := readFirst(l, 0, end+2, place.OnWorker); err != nil || b.BaseOffset() != end {
 		t.Errorf("a read over %d markers gives %v, %v", end, b, err)
 	}
 }

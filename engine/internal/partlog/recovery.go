@@ -6,6 +6,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -155,7 +156,7 @@ func (l loader) cutTorn(i int, f vfs.File, pos, end int64) error {
 	l.env.Logger.Warn("truncating a torn tail", "topic", l.tp.Topic, "partition", l.tp.Partition,
 		"logEndOffset", end, "position", pos, "bytes", size-pos)
 	tail := make([]byte, min(size-pos, maxTornBytes))
-	if err := ondisk.ReadFull(f, tail, pos, false); err != nil {
+	if err := ondisk.ReadFull(f, tail, pos, place.OnWorker); err != nil {
 		return err
 	}
 	if !ondisk.AllZero(tail) && l.dir().CheckRoom(int64(len(tail)), disk.ForUpkeep) == nil {

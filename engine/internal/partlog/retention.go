@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
@@ -100,7 +101,7 @@ func (r retention) deleteOldest(uploaded, announced int64) (n int, _ error) {
 		l.raiseNoGaps(min(1, len(l.segments)-1))
 		l.appendMu.Unlock()
 	}
-	l.appendMu.LockBriefly()
+	l.appendMu.LockFast(place.OnWorker)
 	path, synced := l.path, slices.Clone(l.segments)
 	l.appendMu.Unlock()
 	syncErr := l.env.FS.SyncDir(path)

@@ -30,7 +30,7 @@ type Validation struct {
 func (v *Validation) Done() bool { return v.cfg != nil }
 
 // validate is the first step of a leader's append, and takes no lock. It sets a.batches, to b or to a new buffer.
-func (a *leaderAppend) validate(b []byte) (err error) {
+func (a *pendingAppend) validate(b []byte) (err error) {
 	if a.Origin != OriginClient {
 		a.batches, err = checkWholeBatches(b)
 		return err
@@ -97,7 +97,7 @@ func costly(b []byte, cfg *LogConfig, limit int64) bool {
 
 // validateRecords checks a client batch. The result may be a new buffer instead of b. With an error, there is
 // a result only if the error is the Inspector's.
-func (a *leaderAppend) validateRecords(b []byte, now int64) (recordbatch.Validated, error) {
+func (a *pendingAppend) validateRecords(b []byte, now int64) (recordbatch.Validated, error) {
 	limit := maxDecompressed(len(b), a.cfg)
 	quick := a.MaxDecompressed > 0 && a.MaxDecompressed < limit
 	if quick {

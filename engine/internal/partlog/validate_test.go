@@ -69,7 +69,7 @@ func TestDecompressionLimit(t *testing.T) {
 
 func validateAs(t *testing.T, cfg *LogConfig, b []byte, limit int64) ([]byte, error) {
 	t.Helper()
-	a := leaderAppend{AppendOptions: AppendOptions{MaxDecompressed: limit}, log: &Log{}, cfg: cfg}
+	a := pendingAppend{AppendOptions: AppendOptions{MaxDecompressed: limit}, log: &Log{}, cfg: cfg}
 	v, err := a.validateRecords(b, 1)
 	return v.Batch, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"kserver/engine/internal/compact"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 )
@@ -41,14 +42,14 @@ func (l Cleaning) FullyReplicated() bool {
 // SnapshotUnreplicated reports whether the producer state may come from a snapshot above the high watermark. The markers
 // between the two then do not hold back the last stable offset.
 func (l Cleaning) SnapshotUnreplicated() bool {
-	l.appendMu.LockBriefly()
+	l.appendMu.LockFast(place.OnWorker)
 	defer l.appendMu.Unlock()
 	return l.highWatermark.Load() < l.producers.SnapshotAt
 }
 
 // LastBatches lists the last batch of every producer the log knows.
 func (l Cleaning) LastBatches() map[int64]producer.LastBatch {
-	l.appendMu.LockBriefly()
+	l.appendMu.LockFast(place.OnWorker)
 	defer l.appendMu.Unlock()
 	return l.producers.LastBatches()
 }

@@ -10,22 +10,9 @@ import (
 	"kserver/engine/vfs"
 )
 
-// write appends b, whose offsets are final, to the active segment, rolling first if needed. It updates
-// indexes, producer state, epochs and offsets only after the bytes are in the file. appendMu is held; for a
-// brief holder, writeAtOnce has found that no roll or sync is due.
-func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
-	sum := b.summary()
-	if !ondisk.FitsSegment(sum.first, sum.last) {
-		return fmt.Errorf("%w: %s: offsets %d to %d do not fit one segment", ErrUnexpectedOffset, l.tp, sum.first, sum.last)
-	}
-	if err := l.syncOutgrown(sum.last); err != nil {
-		return l.appendFailed(err)
-	}
-	if !l.appendMu.brief() && l.mustRoll(cfg, sum, int64(len(b))) {
-		if err := l.rollFor(sum); err != nil {
-			return l.appendFailed(err)
-		}
-	}
+// write appends b, whose offsets are final, to the active segment. It updates indexes, producer state, epochs and offsets only
+// after the bytes are in the file. appendMu is held, and no roll or sync is due.
+func (l *Log) write(b checkedBatches, sum batchSummary, cfg *LogConfig, lastPageCached bool) error {
 	s := l.activeLocked()
 	opened := s.File() == nil
 	f, err := s.AcquireToWrite()
@@ -39,8 +26,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		return l.appendFailed(err)
 	}
 	start, now := s.Size(), l.env.NowMs()
-	// To append to a page that is missing, the kernel reads it. For a brief holder, writeAtOnce has found the page.
-	if !l.appendMu.brief() && !s.Fresh(start, now) {
+	if !lastPageCached && !s.Fresh(start, now) { // to append to a page that is missing, the kernel reads it
 		ondisk.BeforeRead(f, start, 1)
 	}
 	if n, err := f.WriteAt(b, start); err != nil {
@@ -113,11 +99,11 @@ func (l *Log) appendFailed(err error) error {
 }
 
 // afterWrite applies the topic's flush policy and requests a commit round if needed, through g, which
-// may be nil. It returns the new durable end offset for a relaxed log, otherwise -1. appendMu is held.
+// may be nil. It returns the new durable end offset for a relaxed log, otherwise 0. appendMu is held.
 func (l *Log) afterWrite(cfg *LogConfig, end int64, g *CommitGroup) (relaxedEnd int64) {
 	if cfg.FlushMessages == 1 {
 		g.request(l)
-		return -1
+		return 0
 	}
 	if l.env.Pool.Crowded() {
 		l.env.FreeDescriptors()

@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/throttle"
@@ -86,7 +87,7 @@ func (c *checker) scan(l partlog.View, seg *segment.Segment, pos, end, expect, t
 	defer seg.Release()
 	size, bound := l.Extent(seg)
 	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
+	w.Open(f, size, place.OnWorker)
 	defer w.Close()
 	var pages pagecache.Scan
 	defer pages.Finish(f.Fd())
@@ -148,7 +149,7 @@ func (c *checker) batch(f vfs.File, seg *segment.Segment, w *ondisk.HeaderWalk, 
 	c.bytes.Add(uint64(b.Size))
 	for range 2 { // on failure, drop the cached pages and read again from disk
 		batch := recordbatch.Batch(c.buf[:b.Size])
-		if err = ondisk.ReadFull(f, batch, pos, false); err == nil {
+		if err = ondisk.ReadFull(f, batch, pos, place.OnWorker); err == nil {
 			err = batch.CheckCRC()
 		}
 		if err == nil {

@@ -13,6 +13,7 @@ import (
 	"kserver/engine/internal/logtest"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/partlog"
+	"kserver/engine/internal/place"
 	"kserver/engine/internal/scrub"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
@@ -80,7 +81,7 @@ func TestScrubFindsDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at, _, err := logtest.SegmentsOf(l)[1].Locate(file, bad.BaseOffset(), segments[1].Size, false)
+	at, _, err := logtest.SegmentsOf(l)[1].Locate(file, bad.BaseOffset(), segments[1].Size, place.OnWorker)
 	logtest.SegmentsOf(l)[1].Release()
 	if err != nil {
 		t.Fatal(err)

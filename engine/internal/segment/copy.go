@@ -7,6 +7,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
@@ -73,7 +74,7 @@ func (c *Copy) Read(buf *[]byte, n int64) (_ []byte, bad Span, _ error) {
 
 func (c *Copy) readVerified(file vfs.File, buf *[]byte, pos, n int64) (_ []byte, bad int64, err error) {
 	var w ondisk.HeaderWalk
-	w.Open(file, c.upTo, false)
+	w.Open(file, c.upTo, place.OnWorker)
 	defer w.Close()
 	first, _, err := w.At(pos)
 	if err != nil {
@@ -84,7 +85,7 @@ func (c *Copy) readVerified(file vfs.File, buf *[]byte, pos, n int64) (_ []byte,
 	}
 	n = max(first.Size, min(n, c.upTo-pos))
 	*buf = slices.Grow((*buf)[:0], int(n))[:n]
-	if err := ondisk.ReadFull(file, *buf, pos, false); err != nil {
+	if err := ondisk.ReadFull(file, *buf, pos, place.OnWorker); err != nil {
 		return nil, pos, err
 	}
 	whole, expect := int64(0), c.end

@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 )
 
 // maxDamaged limits the corrupt ranges recorded per segment. At the limit, the rest of the segment counts as corrupt.
@@ -75,7 +76,7 @@ func (s *Segment) NextIndexed(pos, size int64) int64 {
 		if n <= 0 {
 			return size
 		}
-		entries, err := s.offsets.ReadEntries(f, i, n, false)
+		entries, err := s.offsets.ReadEntries(f, i, n, place.OnWorker)
 		if err != nil {
 			return size
 		}

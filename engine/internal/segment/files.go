@@ -5,6 +5,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -30,15 +31,15 @@ var segmentSuffix = [segmentFileCount]string{".log", ".index", ".timeindex"}
 // renamed or removed. It returns ErrGone if the segment was deleted and is already closed.
 func (s *Segment) Acquire() (vfs.File, error) { return s.pin(false) }
 
-// AcquireToRead is like Acquire. With noWait, it returns ondisk.ErrWouldBlock if the file is closed.
-func (s *Segment) AcquireToRead(noWait bool) (vfs.File, error) {
-	if !noWait {
+// AcquireToRead is like Acquire. On a loop, it returns place.ErrWouldBlock if the file is closed.
+func (s *Segment) AcquireToRead(here place.Place) (vfs.File, error) {
+	if here.MayWait() {
 		return s.Acquire()
 	}
 	if f := s.AcquireIfOpen(); f != nil {
 		return f, nil
 	}
-	return nil, ondisk.ErrWouldBlock
+	return nil, place.ErrWouldBlock
 }
 
 // AcquireIfOpen pins the segment and returns its log file if that is open, and otherwise returns nil.

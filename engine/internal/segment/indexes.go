@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -68,7 +69,7 @@ func (s *Segment) checkTimes(f vfs.File) error {
 // timeEntryMatches compares an entry of the time index with its batch.
 func (s *Segment) timeEntryMatches(f vfs.File, e index.TimeEntry, size int64) (bool, error) {
 	offset := s.Base + int64(e.RelOffset)
-	b, found, err := s.walkTo(f, offset, size, true, false)
+	b, found, err := s.walkTo(f, offset, size, true, place.OnWorker)
 	if errors.Is(err, index.ErrDamaged) || errors.Is(err, ondisk.ErrCorrupt) {
 		return false, nil
 	}
@@ -91,7 +92,7 @@ func (s *Segment) rebuildIndexesLocked(f vfs.File) error {
 		return err
 	}
 	var w ondisk.HeaderWalk
-	w.Open(f, s.Size(), false)
+	w.Open(f, s.Size(), place.OnWorker)
 	defer w.Close()
 	ix := indexer{interval: defaultIndexInterval, maxTimestamp: -1, offsetOfMax: -1}
 	for pos := int64(0); ; {

@@ -9,6 +9,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
@@ -21,41 +22,41 @@ func IndexOf(segments []*Segment, offset int64) int {
 
 // Locate finds the batch that holds offset, or else the first one above it. found is false when every batch
 // of the segment ends below offset. size bounds the search. The segment is pinned and f is its log file.
-func (s *Segment) Locate(f vfs.File, offset, size int64, noWait bool) (b ondisk.BatchInfo, found bool, err error) {
-	b, found, err = s.locateOnce(f, offset, size, true, noWait)
+func (s *Segment) Locate(f vfs.File, offset, size int64, here place.Place) (b ondisk.BatchInfo, found bool, err error) {
+	b, found, err = s.locateOnce(f, offset, size, true, here)
 	if !errors.Is(err, index.ErrDamaged) {
 		return b, found, err
 	}
-	if noWait {
-		return b, false, ondisk.ErrWouldBlock
+	if !here.MayWait() {
+		return b, false, place.ErrWouldBlock
 	}
 	if s.sealed.Load() { // the appender owns the active segment's index, so do not rebuild that one
 		if err := s.rebuildIndexes(f); err != nil {
 			return b, false, err
 		}
 	}
-	return s.locateOnce(f, offset, size, false, noWait)
+	return s.locateOnce(f, offset, size, false, here)
 }
 
-func (s *Segment) locateOnce(f vfs.File, offset, size int64, useIndex, noWait bool) (b ondisk.BatchInfo, found bool, err error) {
-	if noWait && !s.indexLoaded.Load() {
-		return b, false, ondisk.ErrWouldBlock
+func (s *Segment) locateOnce(f vfs.File, offset, size int64, useIndex bool, here place.Place) (b ondisk.BatchInfo, found bool, err error) {
+	if !here.MayWait() && !s.indexLoaded.Load() {
+		return b, false, place.ErrWouldBlock
 	}
 	if err := s.ensureIndexes(f); err != nil {
 		return b, false, err
 	}
-	return s.walkTo(f, offset, size, useIndex, noWait)
+	return s.walkTo(f, offset, size, useIndex, here)
 }
 
 // walkTo is like locate, but does not load or rebuild the indexes. It returns index.ErrDamaged if the
 // offset index contradicts the log.
-func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) (b ondisk.BatchInfo, found bool, err error) {
+func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex bool, here place.Place) (b ondisk.BatchInfo, found bool, err error) {
 	var entry index.OffsetEntry
 	var indexed bool
 	if useIndex {
 		entry, indexed, err = s.offsets.Find(func(e index.OffsetEntry) bool {
 			return s.Base+int64(e.RelOffset) <= offset && int64(e.Position) < size
-		}, noWait)
+		}, here)
 		if err != nil {
 			return b, false, err
 		}
@@ -65,7 +66,7 @@ func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) 
 		pos = int64(entry.Position)
 	}
 	var w ondisk.HeaderWalk
-	w.Open(f, size, noWait)
+	w.Open(f, size, here)
 	defer w.Close()
 	// Where no batch holds the offset, the one before may have lost it by a corrupt header.
 	expect, passed := s.Base, ondisk.BatchInfo{}
@@ -94,7 +95,7 @@ func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) 
 				return b, false, err
 			}
 			if useIndex {
-				if err := s.checkGap(b, noWait); err != nil {
+				if err := s.checkGap(b, here); err != nil {
 					return b, false, err
 				}
 			}
@@ -108,8 +109,8 @@ func (s *Segment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) 
 
 // checkGap verifies a gap in the offsets before batch b. It returns index.ErrDamaged if the index places an
 // offset up to b.last after b in the file, which suggests that the batches are misplaced.
-func (s *Segment) checkGap(b ondisk.BatchInfo, noWait bool) error {
-	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return s.Base+int64(e.RelOffset) <= b.LastOffset }, noWait)
+func (s *Segment) checkGap(b ondisk.BatchInfo, here place.Place) error {
+	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return s.Base+int64(e.RelOffset) <= b.LastOffset }, here)
 	if err == nil && found && int64(e.Position) > b.Position {
 		err = fmt.Errorf("%w: the index places offset %d after the batch at offset %d", index.ErrDamaged, s.Base+int64(e.RelOffset), b.BaseOffset)
 	}
@@ -144,12 +145,12 @@ func (s *Segment) EachBatch(from int64, visit func(f vfs.File, b ondisk.BatchInf
 		return err
 	}
 	defer s.Release()
-	first, found, err := s.Locate(f, from, size, false)
+	first, found, err := s.Locate(f, from, size, place.OnWorker)
 	if err != nil || !found {
 		return err
 	}
 	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
+	w.Open(f, size, place.OnWorker)
 	defer w.Close()
 	for pos := first.Position; ; {
 		b, h, err := w.At(pos)
@@ -177,14 +178,14 @@ func (s *Segment) EndBelow(offset int64) (position, end int64, err error) {
 		return 0, 0, err
 	}
 	defer s.Release()
-	if b, found, err := s.Locate(f, offset, size, false); err != nil {
+	if b, found, err := s.Locate(f, offset, size, place.OnWorker); err != nil {
 		return 0, 0, err
 	} else if found {
 		size = b.Position
 	}
 	from := int64(0)
-	if e, ok, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) < size }, false); ok && err == nil {
-		b, _, err := s.Locate(f, s.Base+int64(e.RelOffset), size, false)
+	if e, ok, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) < size }, place.OnWorker); ok && err == nil {
+		b, _, err := s.Locate(f, s.Base+int64(e.RelOffset), size, place.OnWorker)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -206,7 +207,7 @@ func (s *Segment) PositionHint(offset int64) int64 {
 
 // EndOffset returns the offset after the last batch that begins in a span of the pinned segment.
 func (s *Segment) EndOffset(r Span) (int64, error) {
-	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) < r.To }, false)
+	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) < r.To }, place.OnWorker)
 	if err == nil && found && int64(e.Position) > r.From {
 		next, err := s.endFrom(int64(e.Position), r.To, s.Base+int64(e.RelOffset)+1)
 		if err == nil {
@@ -224,7 +225,7 @@ func (s *Segment) endFrom(pos, end, first int64) (next int64, err error) {
 		return 0, err
 	}
 	var w ondisk.HeaderWalk
-	w.Open(f, s.Size(), false)
+	w.Open(f, s.Size(), place.OnWorker)
 	defer w.Close()
 	for pos < end {
 		b, _, err := w.At(pos)
@@ -256,9 +257,9 @@ func (s *Segment) IndexedBefore(f vfs.File, position int64) (b ondisk.BatchInfo,
 	if !s.indexLoaded.Load() {
 		return b, false
 	}
-	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) <= position }, true)
+	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) <= position }, place.OnLoop)
 	if err == nil && found {
-		b, found, err = s.Locate(f, s.Base+int64(e.RelOffset), s.Size(), true)
+		b, found, err = s.Locate(f, s.Base+int64(e.RelOffset), s.Size(), place.OnLoop)
 	}
 	return b, err == nil && found && b.Position <= position
 }

@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
@@ -74,7 +75,7 @@ func (s *Segment) checkLastTime(f vfs.File, size int64) (whole bool, err error) 
 	var pos int64
 	if e, ok := s.times.LastEntry(); ok {
 		offset := s.Base + int64(e.RelOffset)
-		at, found, err := s.walkTo(f, offset, size, true, false)
+		at, found, err := s.walkTo(f, offset, size, true, place.OnWorker)
 		if err != nil {
 			return false, err
 		}
@@ -86,7 +87,7 @@ func (s *Segment) checkLastTime(f vfs.File, size int64) (whole bool, err error) 
 		pos = at.Position
 	}
 	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
+	w.Open(f, size, place.OnWorker)
 	defer w.Close()
 	for range maxLateBatches {
 		b, _, err := w.At(pos)
@@ -170,7 +171,7 @@ func (s *Segment) trustedEntry(f vfs.File, recoveryPoint int64) (at ondisk.Batch
 		return at, false, err
 	}
 	var w ondisk.HeaderWalk
-	w.Open(f, s.Size(), false)
+	w.Open(f, s.Size(), place.OnWorker)
 	defer w.Close()
 	at, _, err = w.At(int64(e.Position))
 	if err == io.EOF || errors.Is(err, ondisk.ErrCorrupt) || err == nil && at.LastOffset != s.Base+int64(e.RelOffset) {
@@ -198,7 +199,7 @@ var batchBuffers = sync.Pool{New: func() any { return new([]byte) }}
 // ondisk.ErrCorrupt for a damaged base offset: no checksum covers that, and the batches after it would look like a torn tail.
 func (s *Segment) scanBatches(f vfs.File, pos, end int64, interval int, valid func(epoch int32, start int64)) (int64, int64, error) {
 	var w ondisk.HeaderWalk
-	w.Open(f, s.Size(), false)
+	w.Open(f, s.Size(), place.OnWorker)
 	defer w.Close()
 	scratch := batchBuffers.Get().(*[]byte)
 	defer batchBuffers.Put(scratch)
@@ -229,7 +230,7 @@ func (s *Segment) scanBatches(f vfs.File, pos, end int64, interval int, valid fu
 			*scratch = buf
 		}
 		batch := recordbatch.Batch(buf[:at.Size])
-		if err := ondisk.ReadFull(f, batch, pos, false); err != nil {
+		if err := ondisk.ReadFull(f, batch, pos, place.OnWorker); err != nil {
 			return 0, 0, err
 		}
 		if batch.CheckCRC() != nil {

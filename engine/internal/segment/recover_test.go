@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -66,7 +67,7 @@ func TestCutForgetsLaterOffsetsAndTimestamps(t *testing.T) {
 			t.Errorf("cut at %d: the largest timestamp is %d, %v", end, ms, err)
 		}
 		for offset := range int64(testBatches) {
-			b, found, err := s.Locate(s.File(), offset, s.Size(), false)
+			b, found, err := s.Locate(s.File(), offset, s.Size(), place.OnWorker)
 			if err != nil || found != (offset < end) || found && b.Position != offset*each {
 				t.Errorf("cut at %d: offset %d is at position %d: %v, %v", end, offset, b.Position, found, err)
 			}

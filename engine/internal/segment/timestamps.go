@@ -9,6 +9,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -103,7 +104,7 @@ func (s *Segment) FirstTimestamp() (int64, error) {
 // readFirstTimestamp sets firstTimestamp from the first size bytes of the log file.
 func (s *Segment) readFirstTimestamp(f vfs.File, size int64) error {
 	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
+	w.Open(f, size, place.OnWorker)
 	defer w.Close()
 	b, _, err := w.At(0)
 	if err == io.EOF {
@@ -146,7 +147,7 @@ func (s *Segment) Search(ts, start int64) (FoundRecord, error) {
 	size := s.Size()
 	// Everything up to the entry's offset is older than ts.
 	from := max(start, s.Base)
-	entry, indexed, err := s.times.Find(func(e index.TimeEntry) bool { return e.Timestamp < ts }, false)
+	entry, indexed, err := s.times.Find(func(e index.TimeEntry) bool { return e.Timestamp < ts }, place.OnWorker)
 	if err != nil && !errors.Is(err, index.ErrDamaged) {
 		return NotFound, err
 	}
@@ -160,12 +161,12 @@ func (s *Segment) Search(ts, start int64) (FoundRecord, error) {
 			from = max(from, s.Base+int64(entry.RelOffset)+1)
 		}
 	}
-	b, found, err := s.Locate(f, from, size, false)
+	b, found, err := s.Locate(f, from, size, place.OnWorker)
 	if err != nil || !found {
 		return NotFound, err
 	}
 	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
+	w.Open(f, size, place.OnWorker)
 	defer w.Close()
 	for pos := b.Position; ; {
 		at, _, err := w.At(pos)

@@ -5,6 +5,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
 )
 
@@ -22,12 +23,12 @@ func (s *Segment) Materialize() error {
 	return s.pool.fs.SyncDir(s.dir)
 }
 
-// AppendsAtOnce reports whether an append only writes to cached pages of open files, if each index gets at most so many entries.
+// EndIsCached reports whether an append only writes to cached pages of open files, if each index gets at most so many entries.
 // The segment is pinned.
-func (s *Segment) AppendsAtOnce(f vfs.File, entries int, nowMs int64) bool {
+func (s *Segment) EndIsCached(f vfs.File, entries int, nowMs int64) bool {
 	size := s.Size()
-	indexesDo := s.offsets.AppendsAtOnce(entries) && s.times.AppendsAtOnce(entries)
-	return indexesDo && (s.fresh.covers(size, nowMs) || ondisk.AppendsAtOnce(f, size))
+	indexesDo := s.offsets.EndIsCached(entries) && s.times.EndIsCached(entries)
+	return indexesDo && (s.fresh.covers(size, nowMs) || ondisk.EndIsCached(f, size))
 }
 
 // IndexFull reports whether an index has reached maxBytes. The time index needs room for its final entry.
@@ -135,7 +136,7 @@ func (s *Segment) rescanTimestamps(f vfs.File) error {
 		largest, at = e.Timestamp, s.Base+int64(e.RelOffset)
 		from = at + 1
 	}
-	b, found, err := s.Locate(f, from, s.Size(), false)
+	b, found, err := s.Locate(f, from, s.Size(), place.OnWorker)
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,7 @@ var allowed = []rule{
 	{"engine/objstore/s3", []string{"engine/objstore", "security/awsidentity"}},
 	{"engine/objstore/...", []string{"engine/objstore"}},
 	{"engine/internal/parallel", nil},
+	{"engine/internal/place", nil},
 	{"engine/internal/ondisk", []string{"engine/vfs", "pagecache", "protocol/recordbatch"}},
 	{"engine/index", []string{"engine/internal/ondisk", "engine/vfs", "protocol/recordbatch"}},
 	{"engine/producer", []string{"engine/index", "engine/internal/ondisk", "engine/vfs", "protocol/recordbatch"}},
@@ -69,14 +70,15 @@ var allowed = []rule{
 	}},
 	{"engine/internal/background", nil},
 	{"engine/internal/disk", []string{"engine/internal/background", "engine/internal/ondisk", "engine/internal/parallel", "engine/vfs"}},
+	{"engine/internal/commit/schedule", nil},
 	{"engine/internal/commit", []string{
-		"diskpolicy", "engine/internal/background", "engine/internal/disk", "engine/internal/ondisk", "engine/internal/parallel",
-		"engine/internal/segment", "engine/journal", "engine/vfs", "pagecache",
+		"diskpolicy", "engine/internal/background", "engine/internal/commit/schedule", "engine/internal/disk", "engine/internal/ondisk",
+		"engine/internal/parallel", "engine/internal/segment", "engine/journal", "engine/vfs", "pagecache",
 	}},
 	{"engine/internal/partlog", []string{
 		"diskpolicy", "engine/index", "engine/internal/background", "engine/internal/commit", "engine/internal/compact", "engine/internal/disk",
-		"engine/internal/ondisk", "engine/internal/parallel", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
-		"protocol/recordbatch", "sendfile",
+		"engine/internal/ondisk", "engine/internal/parallel", "engine/internal/segment", "engine/producer",
+		"engine/vfs", "pagecache", "protocol/recordbatch", "sendfile",
 	}},
 	{"engine/internal/logtest", []string{
 		"engine/internal/ondisk", "engine/internal/partlog", "engine/internal/segment", "engine/vfs", "internal/testkit/sweep",
@@ -309,6 +311,7 @@ var shared = []string{
 	"internal/lazy", "internal/lifetime", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted",
 	"internal/properties", "internal/retention", "internal/dialect", "internal/textfile", "internal/timespan",
 	"internal/serial", "internal/size", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
+	"engine/internal/place",
 }
 
 // clients are the packages that may use clientLibraries outside tests.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -156,7 +157,7 @@ func (r *reader) load(offset int64) *protocol.Error {
 	r.close()
 	read, _ := r.request.Source.Read(&replica.FetchRequest{
 		Offset: offset, MaxBytes: 1, CurrentLeaderEpoch: r.request.LeaderEpoch, LastFetchedEpoch: -1,
-	}, 1, true, false)
+	}, 1, true, engine.OnWorker)
 	switch {
 	case read.Err != nil && (read.Err.Code == protocol.OffsetOutOfRange || read.Err.Code == protocol.CorruptMessage):
 		return nil

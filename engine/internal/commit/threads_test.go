@@ -7,14 +7,15 @@ import (
 	"time"
 
 	"kserver/diskpolicy"
+	"kserver/engine/internal/commit/schedule"
 	"kserver/internal/clock"
 )
 
 // testLoop is an event loop whose turns and completions the test runs.
 type testLoop struct {
-	unwilling bool
-	users     []func()
-	inFlight  []operation
+	skips    bool
+	users    []func()
+	inFlight []operation
 }
 
 type operation struct {
@@ -23,7 +24,7 @@ type operation struct {
 }
 
 func (l *testLoop) UseFiles(work, skipped func(), _ bool) {
-	if l.unwilling {
+	if l.skips {
 		work = skipped
 	}
 	l.users = append(l.users, work)
@@ -61,7 +62,7 @@ func (b *bench) appendOn(loop *testLoop, bytes int64, logs ...*testLog) {
 		b.write(bytes, l)
 		b.Enqueue(&l.State)
 	}
-	b.ask(loop)
+	b.request(loop)
 	loop.turn()
 }
 
@@ -104,17 +105,17 @@ func TestLoopsCommitByThemselves(t *testing.T) {
 
 func TestCommitterDoesWhatALoopCannot(t *testing.T) {
 	for name, hinder := range map[string]func(*bench, *testLoop){
-		"busy log":  func(b *bench, _ *testLoop) { b.logs[1].busy = true },
-		"unwilling": func(_ *bench, l *testLoop) { l.unwilling = true },
-		"divided":   func(b *bench, _ *testLoop) { b.cfg.Threads = func(int) int { return 2 } },
+		"busy log": func(b *bench, _ *testLoop) { b.logs[1].busy = true },
+		"skips":    func(_ *bench, l *testLoop) { l.skips = true },
+		"divided":  func(b *bench, _ *testLoop) { b.cfg.Threads = func(int) int { return 2 } },
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachKindOfRound(t, func(b *bench, loop *testLoop, bytes int64) {
 				hinder(b, loop)
 				b.appendOn(loop, bytes, b.logs...)
-				b.wantDurable("before its turn", false, b.logs...)
+				b.wantDurable("before its step", false, b.logs...)
 				b.Step()
-				b.wantDurable("after its turn", true, b.logs...)
+				b.wantDurable("after its step", true, b.logs...)
 			})
 		})
 	}
@@ -128,12 +129,12 @@ func TestRefusedOperations(t *testing.T) {
 		b.wantDurable("refused", false, b.logs...)
 		b.Step()
 		b.wantDurable("done again", true, b.logs...)
-		for _, rests := range []bool{true, false} {
-			if b.appendOn(loop, bytes, b.logs...); (len(loop.inFlight) == 0) != rests {
+		for _, backsOff := range []bool{true, false} {
+			if b.appendOn(loop, bytes, b.logs...); (len(loop.inFlight) == 0) != backsOff {
 				b.t.Errorf("%d operations in flight", len(loop.inFlight))
 			}
 			b.Step()
-			b.dir.Clock.(*clock.Manual).Advance(refusalRest + time.Millisecond)
+			b.dir.Clock.(*clock.Manual).Advance(schedule.RefusalBackoff + time.Millisecond)
 		}
 	})
 }

@@ -20,8 +20,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// stagesConn is a connection to the leader of t-0 that records where each Produce request runs.
-type stagesConn struct {
+// produceConn is a connection to the leader of t-0 that records where each Produce request runs.
+type produceConn struct {
 	adminResponder
 	t       testing.TB
 	logs    *engine.LogManager
@@ -37,15 +37,15 @@ type produceCost struct {
 	tasks      []int64 // the memory estimates of the worker tasks
 }
 
-func newStagesConn(t testing.TB) *stagesConn { return newStagesConnOn(t, vfs.NewMem(), "/data") }
+func newProduceConn(t testing.TB) *produceConn { return newProduceConnOn(t, vfs.NewMem(), "/data") }
 
-func newStagesConnOn(t testing.TB, fsys vfs.FS, dir string) *stagesConn {
+func newProduceConnOn(t testing.TB, fsys vfs.FS, dir string) *produceConn {
 	now := clock.NewManual(time.Unix(1_700_000_000, 0))
 	logs, err := engine.OpenLogManager(engine.Config{Dirs: []string{dir}, FS: fsys, Clock: now, Stepped: true, DiskReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &stagesConn{t: t, logs: logs, b: newAdminBroker(t, nil), client: Client{From: Clients, Principal: protocol.Anonymous}}
+	c := &produceConn{t: t, logs: logs, b: newAdminBroker(t, nil), client: Client{From: Clients, Principal: protocol.Anonymous}}
 	c.done = make(chan error, 1)
 	c.b.Quotas = quota.NewManager()
 	c.b.Replicas = replica.NewManager(replica.Config{NodeID: 1, Logs: logs, Clock: now, Logger: slog.New(slog.DiscardHandler)})
@@ -64,7 +64,7 @@ func newStagesConnOn(t testing.TB, fsys vfs.FS, dir string) *stagesConn {
 }
 
 // Hold moves the body and overwrites its old place, as a connection may.
-func (c *stagesConn) Hold(body []byte) []byte {
+func (c *produceConn) Hold(body []byte) []byte {
 	c.cost.loopBudget = produceLoopDecompressed - c.request.produce.budget
 	moved := slices.Clone(body)
 	clear(body)
@@ -72,7 +72,7 @@ func (c *stagesConn) Hold(body []byte) []byte {
 }
 
 // changeSettings changes the settings of t-0, and returns its log.
-func (c *stagesConn) changeSettings(change func(*engine.LogConfig)) *engine.Log {
+func (c *produceConn) changeSettings(change func(*engine.LogConfig)) *engine.Log {
 	p, err := c.b.Replicas.Partition("t", 0)
 	if err != nil {
 		c.t.Fatal(err)
@@ -84,7 +84,7 @@ func (c *stagesConn) changeSettings(change func(*engine.LogConfig)) *engine.Log 
 }
 
 // NoResponse ends a request with acks=0 whose appends all succeeded.
-func (c *stagesConn) NoResponse() { c.done <- nil }
+func (c *produceConn) NoResponse() { c.done <- nil }
 
 // produceRequest encodes a request with one entry of t-0 for each batch.
 func produceRequest(acks int16, batches ...[]byte) (protocol.RequestHeader, []byte) {
@@ -97,14 +97,14 @@ func produceRequest(acks int16, batches ...[]byte) (protocol.RequestHeader, []by
 }
 
 // tryProduce sends a request with acks=0, and returns the error that closes the connection.
-func (c *stagesConn) tryProduce(batches ...[]byte) error {
+func (c *produceConn) tryProduce(batches ...[]byte) error {
 	header, body := produceRequest(0, batches...)
 	c.cost, c.request = produceCost{}, NewRequest(header, body, &c.client, c, slog.New(slog.DiscardHandler))
 	handle00Produce(c.b, c.request)
 	return <-c.done
 }
 
-func (c *stagesConn) produce(batch []byte) produceCost {
+func (c *produceConn) produce(batch []byte) produceCost {
 	c.t.Helper()
 	if err := c.tryProduce(batch); err != nil {
 		c.t.Fatal(err)
@@ -129,7 +129,7 @@ func batchWithRatio(t testing.TB, codec recordbatch.Codec, size, ratio int) []by
 
 // A producer whose batches compress well costs one discarded attempt on the loop, and then one worker
 // task for each request. It returns to the loop when its batches change.
-func TestProduceStages(t *testing.T) {
+func TestProduceBudgets(t *testing.T) {
 	light, heavy := []int64{produceLightDecompressed}, []int64{produceWorkerBytes}
 	for _, tc := range []struct {
 		codec recordbatch.Codec
@@ -143,7 +143,7 @@ func TestProduceStages(t *testing.T) {
 		{recordbatch.CodecLZ4, 16 << 10, heavy},
 		{recordbatch.CodecZstd, 500, heavy},
 	} {
-		c := newStagesConn(t)
+		c := newProduceConn(t)
 		low, high := batchWithRatio(t, tc.codec, tc.size, 4), batchWithRatio(t, tc.codec, tc.size, 30)
 		for i, step := range []struct {
 			batch []byte
@@ -165,7 +165,7 @@ func TestProduceStages(t *testing.T) {
 
 // A batch that is not decompressed stays on the loop, however large it is and however well it compresses.
 func TestHeaderOnlyNeedsNoWorker(t *testing.T) {
-	c := newStagesConn(t)
+	c := newProduceConn(t)
 	batch := batchWithRatio(t, recordbatch.CodecZstd, 100<<10, 30)
 	if got := c.produce(batch); len(got.tasks) != 1 {
 		t.Fatalf("with full validation: %+v", got)
@@ -178,7 +178,7 @@ func TestHeaderOnlyNeedsNoWorker(t *testing.T) {
 }
 
 func TestAppendsOffTheLoopAreMetered(t *testing.T) {
-	c := newStagesConn(t)
+	c := newProduceConn(t)
 	c.b.Quotas.Update([]quota.Quota{{Kind: quota.RequestTime, Bound: 1}})
 	c.b.Workers = func(_ int64, f func()) {
 		c.request.use.client = c.b.Quotas.Client("ann", "")
@@ -191,7 +191,7 @@ func TestAppendsOffTheLoopAreMetered(t *testing.T) {
 
 // A light task must not decompress zstd. So one such task is enough only if it keeps the loop's validation.
 func TestBlockedAppendIsNotValidatedAgain(t *testing.T) {
-	c := newStagesConn(t)
+	c := newProduceConn(t)
 	batch := batchWithRatio(t, recordbatch.CodecZstd, 500, 4)
 	log := c.changeSettings(func(cfg *engine.LogConfig) { cfg.SegmentBytes = len(batch) }) // each append rolls
 	if got := c.produce(batch); !slices.Equal(got.tasks, []int64{produceLightDecompressed}) || log.LogEndOffset() != 2 {
@@ -218,7 +218,7 @@ func BenchmarkProduce(b *testing.B) {
 		{"8KiB-lz4", recordbatch.CodecLZ4, 8 << 10, 4},
 	} {
 		b.Run(tc.name, func(b *testing.B) {
-			c := newStagesConnOn(b, vfs.OS, b.TempDir())
+			c := newProduceConnOn(b, vfs.OS, b.TempDir())
 			defer c.logs.Close()
 			log := c.changeSettings(func(cfg *engine.LogConfig) { cfg.FlushMessages = math.MaxInt64 })
 			header, sent := produceRequest(-1, batchWithRatio(b, tc.codec, tc.size, tc.ratio))
