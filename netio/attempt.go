@@ -3,24 +3,24 @@ package netio
 import "time"
 
 // Some work is too short for a hand-off to another thread, but hangs once in a long while: a write to the page cache of a disk that
-// may fail. The loop's thread attempts such work between two steps of a turn, where its stack holds nothing of the loop. If the work
-// hangs, a new thread takes the loop over. This needs epoll, because a ring belongs to the thread that created it.
+// may fail. The loop's thread attempts such work at the start of a turn, where its stack holds nothing of the loop. If the work
+// hangs, a new thread replaces it. This needs epoll, because a ring belongs to the thread that created it.
 
 const (
-	// takeOverAfter is how long an attempt may hold up the loop.
-	takeOverAfter = 20 * time.Millisecond
-	// After an attempt that took slowAttempt or longer, the loop makes none for restFactor times as long.
-	slowAttempt = 2 * time.Millisecond
-	restFactor  = 10
+	// replaceAfter is how long an attempt may hold up the loop.
+	replaceAfter = 20 * time.Millisecond
+	// After an attempt that took slowAttempt or longer, the loop makes none for backoffFactor times as long.
+	slowAttempt   = 2 * time.Millisecond
+	backoffFactor = 10
 )
 
 // attempts is a loop's queue of work that may hang.
 type attempts struct {
-	queue    []attempt
-	next     int         // index in queue
-	takeOver *time.Timer // runs during an attempt; a thread that fails to stop it has lost the loop
-	hanging  bool        // a former thread has not returned yet
-	restEnd  time.Duration
+	queue      []attempt
+	next       int         // index in queue
+	watchdog   *time.Timer // runs during an attempt; a thread that fails to stop it has lost the loop
+	hanging    bool        // a former thread has not returned yet
+	backoffEnd time.Duration
 }
 
 type attempt struct {
@@ -41,16 +41,16 @@ func (r *Request) Attempt(work, then func()) {
 // runAttempts empties the queue. It returns false if the calling thread has lost the loop, and must not touch it again.
 func (l *Loop) runAttempts() bool {
 	a := &l.attempts
-	_, movable := l.drv.(*epollDriver)
+	_, replaceable := l.drv.(*epollDriver)
 	for a.next < len(a.queue) {
 		at, now := a.queue[a.next], time.Since(l.start)
 		a.next++
-		willing := movable && !a.hanging && now >= a.restEnd
-		if willing && !l.risk(at, now) {
+		runs := replaceable && !a.hanging && now >= a.backoffEnd
+		if runs && !l.runWatched(at, now) {
 			return false
 		}
 		if at.conn == nil {
-			if !willing {
+			if !runs {
 				at.skipped()
 			}
 			continue
@@ -65,18 +65,18 @@ func (l *Loop) runAttempts() bool {
 	return true
 }
 
-// risk runs the work of an attempt. If that has cost the thread its loop, risk posts the rest, and returns false.
-func (l *Loop) risk(at attempt, began time.Duration) bool {
+// runWatched runs the work of an attempt. If that has cost the thread its loop, it posts the rest, and returns false.
+func (l *Loop) runWatched(at attempt, began time.Duration) bool {
 	a := &l.attempts
-	a.takeOver.Reset(takeOverAfter)
+	a.watchdog.Reset(replaceAfter)
 	at.work()
-	if a.takeOver.Stop() {
-		l.restAfter(began)
+	if a.watchdog.Stop() {
+		l.backOff(began)
 		return true
 	}
 	l.Post(func() {
 		a.hanging = false
-		l.restAfter(began)
+		l.backOff(began)
 		if at.conn != nil {
 			at.then()
 		}
@@ -84,15 +84,15 @@ func (l *Loop) risk(at attempt, began time.Duration) bool {
 	return false
 }
 
-// restAfter limits the part of the loop's time that a slow disk can take.
-func (l *Loop) restAfter(began time.Duration) {
+// backOff limits the part of the loop's time that a slow disk can take.
+func (l *Loop) backOff(began time.Duration) {
 	if now := time.Since(l.start); now-began >= slowAttempt {
-		l.attempts.restEnd = now + restFactor*min(now-began, takeOverAfter)
+		l.attempts.backoffEnd = now + backoffFactor*min(now-began, replaceAfter)
 	}
 }
 
-// takeOver continues the loop on the calling goroutine.
-func (l *Loop) takeOver() {
+// replaceThread continues the loop on the calling goroutine.
+func (l *Loop) replaceThread() {
 	l.attempts.hanging = true
 	l.serve()
 }

@@ -89,8 +89,8 @@ func newLoop(s *Server, index int) (*Loop, error) {
 		idle: connList{which: listIdle}, stalled: connList{which: listStalled}, frames: connList{which: listFrames},
 	}
 	l.trimTimer = l.NewTimer(l.mem.trim)
-	l.attempts.takeOver = time.AfterFunc(math.MaxInt64, func() { s.cfg.Scope.Go(l.takeOver) })
-	l.attempts.takeOver.Stop()
+	l.attempts.watchdog = time.AfterFunc(math.MaxInt64, func() { s.cfg.Scope.Go(l.replaceThread) })
+	l.attempts.watchdog.Stop()
 	return l, nil
 }
 
@@ -139,7 +139,7 @@ func (l *Loop) run(backend Backend, opened chan<- error, proceed <-chan bool) {
 	l.serve()
 }
 
-// serve runs turns until the loop ends, or another thread takes it over.
+// serve runs turns until the loop ends, or another thread replaces this one.
 func (l *Loop) serve() {
 	runtime.LockOSThread()
 	for l.failed == nil && !(l.finished() && l.mail.seal()) {

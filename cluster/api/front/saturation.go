@@ -19,9 +19,9 @@ import (
 
 const (
 	sampleInterval = time.Second
-	// saturatedAfter and calmAfter are the numbers of consecutive samples that start and end saturation.
+	// saturatedAfter and recoveredAfter are the numbers of consecutive samples that start and end saturation.
 	saturatedAfter = 2
-	calmAfter      = 5
+	recoveredAfter = 5
 	// saturationLogInterval is the minimum time between two log lines for the same resource.
 	saturationLogInterval = 10 * time.Second
 
@@ -155,7 +155,7 @@ func share(part, d time.Duration) float64 { return min(1, float64(part)/float64(
 type saturation struct {
 	since time.Time // start of the current period of saturation
 	busy  int       // consecutive samples without spare capacity
-	calm  int       // consecutive samples with spare capacity
+	spare int       // consecutive samples with spare capacity
 	on    bool
 }
 
@@ -264,12 +264,12 @@ func (s *saturation) record(now time.Time, d time.Duration, spent bool) {
 		if s.busy++; s.busy == 1 && !s.on {
 			s.since = now.Add(-d)
 		}
-		s.calm = 0
+		s.spare = 0
 		s.on = s.on || s.busy >= saturatedAfter
 		return
 	}
 	s.busy = 0
-	if s.calm++; s.calm >= calmAfter {
+	if s.spare++; s.spare >= recoveredAfter {
 		s.on = false
 	}
 }

@@ -74,7 +74,7 @@ func TestSlowDiskOutlastsALackOfCPU(t *testing.T) {
 	for range 5 {
 		x.second(cpuSecond{throttled: 9, slowDisk: true}.apply)
 	}
-	for range calmAfter {
+	for range recoveredAfter {
 		x.second(cpuSecond{slowDisk: true}.apply)
 	}
 	if x.on() != "disk" || x.w.shortOfCPU.Load() {

@@ -118,7 +118,7 @@ func TestSaturationLasts(t *testing.T) {
 		t.Error("a good second ended it")
 	}
 	x.second(much)
-	for range calmAfter - 1 {
+	for range recoveredAfter - 1 {
 		if !x.second(none) {
 			t.Error("the watch ended while something is saturated")
 		}

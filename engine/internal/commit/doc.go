@@ -1,5 +1,6 @@
 // Package commit makes the appends to the logs of one directory durable: group commit in rounds, the commit journal, and
-// writeback. Of a log it knows a State, which the log embeds, and the Owner interface.
+// writeback. Of a log it knows a State, which the log embeds, and the Owner interface. round.go has the steps of a round, package
+// schedule decides which thread does them, and threads.go connects the two.
 //
 //	State.Wrote, Request -> round: capture -> journal frame, or sync of the segments -> Owner.Committed
 //	                                                |
