@@ -151,7 +151,7 @@ func (w *walk) appendAsLeader(l *Log, p *modelPartition) error {
 	o := AppendOptions{LeaderEpoch: p.epoch}
 	if w.chance(2) {
 		o.Group = new(CommitGroup)
-		defer o.Group.CommitOn(nil) // a stepped manager has its own event loop
+		defer o.Group.Commit(nil) // a stepped manager has its own event loop
 	}
 	_, err := l.AppendAsLeader(b, o)
 	return w.appended(l, p, err)
@@ -168,11 +168,11 @@ func (w *walk) appendAsFollower(l *Log, p *modelPartition) error {
 	w.follow(l, p)
 	first := w.batch(p, l.LogEndOffset()+oneOf[int64](w, 0, 0, 3))
 	var g CommitGroup
-	defer g.CommitOn(nil)
+	defer g.Commit(nil)
 	batches := append(first, w.batch(p, first.NextOffset()+oneOf[int64](w, 0, 0, 3))...)
-	_, err := g.AppendAsFollower(place.OnLoop, l, batches, p.epoch)
+	_, err := l.AsFollower(p.epoch).Replicate(place.OnLoop, batches, &g)
 	if errors.Is(err, ErrWouldBlock) {
-		_, err = g.AppendAsFollower(place.OnWorker, l, batches, p.epoch)
+		_, err = l.AsFollower(p.epoch).Replicate(place.OnWorker, batches, &g)
 	}
 	return w.appended(l, p, err)
 }

@@ -139,7 +139,7 @@ func (p *stressedPartition) change() error {
 		return err
 	}
 	if o.Group != nil {
-		o.Group.Commit()
+		o.Group.Commit(nil)
 	}
 	return p.l.WaitDurable(p.t.Context(), end+1)
 }

@@ -46,18 +46,16 @@ func (l *Loop) runAttempts() bool {
 		at, now := a.queue[a.next], time.Since(l.start)
 		a.next++
 		runs := replaceable && !a.hanging && now >= a.backoffEnd
-		if runs && !l.runWatched(at, now) {
+		switch {
+		case runs && !l.runWatched(at, now):
 			return false
-		}
-		if at.conn == nil {
-			if !runs {
-				at.skipped()
+		case at.conn != nil:
+			at.then()
+			if now-time.Duration(l.nowNs) < turnTime { // the connection's next requests join in, and their responses share a send
+				at.conn.deliverBuffered()
 			}
-			continue
-		}
-		at.then()
-		if now-time.Duration(l.nowNs) < turnTime { // the connection's next requests join in, and their responses share a send
-			at.conn.deliverBuffered()
+		case !runs:
+			at.skipped()
 		}
 	}
 	clear(a.queue)

@@ -35,7 +35,7 @@ func (g *AppendGroup) added(bytes int) {
 
 // Flush starts the commit and the replication of the appends so far. It does not block.
 func (g *AppendGroup) Flush() {
-	g.commits.CommitOn(g.Loop)
+	g.commits.Commit(g.Loop)
 	for _, p := range g.replicated {
 		p.followers.Signal()
 	}

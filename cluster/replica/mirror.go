@@ -78,9 +78,6 @@ func (m Mirrored) refusal() *protocol.Error {
 
 // Validate makes the checks of Append with allAcks, for a client's batch that a link is to forward.
 func (p *Partition) Validate(batch []byte, o engine.AppendOptions) (engine.AppendInfo, error) {
-	if err := p.checkLoaded(o.Place); err != nil {
-		return engine.AppendInfo{}, err
-	}
 	l, err := p.checkLeader(AnyEpoch)
 	switch {
 	case err != nil:
@@ -171,7 +168,7 @@ func (m *Mirror) Copy(g *AppendGroup, batches []byte) error {
 		b.SetPartitionLeaderEpoch(m.epoch)
 		records += int64(b.Count())
 	}
-	if err := g.commits.AppendRestored(m.log, batches, m.epoch); err != nil {
+	if _, err := m.log.AsLeader(m.epoch).Replicate(engine.OnWorker, batches, &g.commits); err != nil {
 		return err
 	}
 	m.traffic.bytesIn.Add(int64(len(batches)))

@@ -15,9 +15,6 @@ const AnyEpoch = -1
 // in which it may write. The batch header is updated in place. Use WaitAppended to learn when to
 // acknowledge. With allAcks, Append fails if there are too few in-sync replicas.
 func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engine.AppendOptions) (engine.AppendInfo, error) {
-	if err := p.checkLoaded(o.Place); err != nil {
-		return engine.AppendInfo{}, err
-	}
 	l, perr := p.checkLeader(leaderEpoch)
 	if perr == nil && (o.Origin == engine.OriginClient || !planted.Is(planted.MirrorTakesMarkers)) {
 		perr = l.Mirror.refusal()
@@ -47,14 +44,6 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		}
 	}
 	return info, err
-}
-
-// checkLoaded returns engine.ErrWouldBlock if an append on a loop would have to load the log.
-func (p *Partition) checkLoaded(here engine.Place) error {
-	if here.MayWait() || p.Loaded() {
-		return nil
-	}
-	return p.log.RefuseUnloaded()
 }
 
 func (p *Partition) notEnoughReplicas(l *Leadership) error {

@@ -200,7 +200,8 @@ func (r *Restoration) LeaderEpoch() int32 { return r.epoch }
 
 // AppendStored appends batches with the offsets and leader epochs that they have.
 func (r *Restoration) AppendStored(batches []byte) error {
-	return r.log.AppendRestored(batches, r.epoch)
+	_, err := r.log.AsLeader(r.epoch).Replicate(engine.OnWorker, batches, nil)
+	return err
 }
 
 // AppendNew appends a batch of the broker's own at the end of the log.

@@ -61,7 +61,7 @@ type delayedProduce struct {
 	txnStarts map[position]*txnStart
 	// schemas is nil until the request has a batch for a topic that validates schemas.
 	schemas *schemacheck.Check
-	// appended lists the partitions that wait for acknowledgement.
+	// appended lists the partitions that wait for acknowledgement. An index into it is the token of Reached.
 	appended []appended
 	// forwarded lists the batches for a link, until that has answered.
 	forwarded []forwarded
@@ -71,7 +71,6 @@ type delayedProduce struct {
 	// txnDenied is set if the client is not authorized to use the request's transactional id.
 	txnDenied bool
 
-	waits     []producePart // indexed by the token passed to Reached
 	delayed   purgatory.Delayed
 	pending   atomic.Int32
 	due, late func() // callbacks for Await: reply and expire
@@ -91,7 +90,7 @@ func newProduce(b *Broker, r *Request) *delayedProduce {
 	topics := d.resp.Topics[:0]
 	*d = delayedProduce{
 		b: b, r: r, req: d.req, place: engine.OnLoop, budget: produceLoopDecompressed, group: d.group,
-		appended: d.appended[:0], leaders: d.leaders[:0], waits: d.waits[:0], batches: d.batches[:0], due: d.due, late: d.late,
+		appended: d.appended[:0], leaders: d.leaders[:0], batches: d.batches[:0], due: d.due, late: d.late,
 	}
 	d.resp.Default()
 	d.resp.Version, d.resp.Topics = r.Version, topics
@@ -219,7 +218,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		d.highRatio = d.highRatio || info.Decompressed > produceLoopRatio*int64(len(rp.Records))
 		d.batches[i].Add(rp.Records, info.Recompressed)
 		if d.req.Acks != 0 && len(d.forwarded) == forwarded {
-			d.appended = append(d.appended, appended{partition: p, topic: i, index: j, info: info})
+			d.appended = append(d.appended, appended{partition: p, where: where, info: info})
 		}
 	}
 	d.resp.Topics[i].Partitions = append(d.resp.Topics[i].Partitions, part)
@@ -253,6 +252,8 @@ func (d *delayedProduce) appendBatch(topic *replica.Topic, p *replica.Partition,
 	switch {
 	case perr != nil:
 		return engine.AppendInfo{}, perr
+	case !d.place.MayWait() && !p.Loaded():
+		return engine.AppendInfo{}, p.Log().RefuseUnloaded()
 	case req.Acks < -1 || req.Acks > 1:
 		return engine.AppendInfo{}, errRequiredAcks
 	case req.TransactionID != nil:

@@ -13,49 +13,34 @@ import (
 
 // This file is the second half of Produce: after the appends, the request waits for their acknowledgements, and responds.
 
-// producePart is one partition that waits for its acknowledgement.
-type producePart struct {
-	part *kmsg.ProduceResponseTopicPartition
-	// err is written before state becomes partDone, and is read only afterwards.
-	err   error
-	state atomic.Uint32
-}
-
-const (
-	partWaiting = iota
-	partDone
-)
-
-// finish responds now, or waits for the appends to be acknowledged. Loop only.
-func (d *delayedProduce) finish() {
-	d.r.Client.highRatio = d.highRatio
-	d.backToBack = d.r.Client.Usage.Produced()
-	switch {
-	case d.req.Acks == 0:
-		d.countTopics()
-		if err := firstProduceError(&d.resp); err != nil {
-			d.r.Close(err)
-			return
-		}
-		d.markReusable()
-		d.r.NoResponse()
-	case len(d.appended) == 0:
-		d.markReusable()
-		d.respond()
-	default:
-		d.wait()
-	}
-}
-
-// appended is a partition that waits for acknowledgement.
+// appended is a partition that waits for its acknowledgement.
 type appended struct {
 	partition *replica.Partition
-	topic     int // topic and index locate its entry in the response
-	index     int
+	where     position
 	info      engine.AppendInfo
 	// atSource is as in link.Outcome, and mirrorWait is then the limit of replica.Partition.WaitMirrored.
 	atSource   bool
 	mirrorWait time.Duration
+	// err is written before done is set, and is read only afterwards.
+	err  error
+	done atomic.Bool
+}
+
+// finish follows the last append. With acks=0 it ends the request. Loop only.
+func (d *delayedProduce) finish() {
+	d.r.Client.highRatio = d.highRatio
+	d.backToBack = d.r.Client.Usage.Produced()
+	if d.req.Acks != 0 {
+		d.wait()
+		return
+	}
+	d.countTopics()
+	if err := firstProduceError(&d.resp); err != nil {
+		d.r.Close(err)
+		return
+	}
+	d.markReusable()
+	d.r.NoResponse()
 }
 
 // firstProduceError returns the first partition error, or nil if all partitions succeeded.
@@ -73,19 +58,13 @@ func firstProduceError(resp *kmsg.ProduceResponse) error {
 
 // wait parks the request until its partitions are acknowledged or it times out. If the connection
 // closes meanwhile, the appends remain in the log. wait responds at once if all partitions are
-// already acknowledged, as happens when the write alone meets the topic's durability setting.
+// already acknowledged or have failed, as happens when the write alone meets the topic's durability setting.
 func (d *delayedProduce) wait() {
 	d.r.watch.watchSyncs(d.appended)
-	n := len(d.appended)
-	if cap(d.waits) < n {
-		d.waits = make([]producePart, n)
-	}
-	d.waits = d.waits[:n]
 	// The extra count keeps the request from completing while the partitions are being registered.
-	d.pending.Store(int32(n) + 1)
+	d.pending.Store(int32(len(d.appended)) + 1)
 	for i := range d.appended {
 		a := &d.appended[i]
-		d.waits[i] = producePart{part: &d.resp.Topics[a.topic].Partitions[a.index]}
 		if a.atSource {
 			a.partition.WaitMirrored(a.info, a.mirrorWait, d, int32(i))
 		} else if already, err := a.partition.WaitAppended(a.info, d.req.Acks == -1, d, int32(i)); already || err != nil {
@@ -93,7 +72,7 @@ func (d *delayedProduce) wait() {
 		}
 	}
 	if d.pending.Load() == 1 {
-		d.finished()
+		d.respond(true)
 		return
 	}
 	d.r.Async()
@@ -104,9 +83,8 @@ func (d *delayedProduce) wait() {
 
 // Reached implements purgatory.Reached. Any goroutine.
 func (d *delayedProduce) Reached(token int32, err error) {
-	w := &d.waits[token]
-	w.err = err
-	w.state.Store(partDone)
+	d.appended[token].err = err
+	d.appended[token].done.Store(true)
 	d.reached()
 }
 
@@ -119,54 +97,39 @@ func (d *delayedProduce) reached() {
 	}
 }
 
-// expire responds at the deadline. Unacknowledged partitions get REQUEST_TIMED_OUT, although their
-// records are in the log and may still be committed. The partitions still refer to the request, so it
-// is not reused.
+// reply ends the wait when all partitions are acknowledged, or have failed.
+func (d *delayedProduce) reply() { d.endWait(true) }
+
+// expire ends the wait at the deadline. Unacknowledged partitions get REQUEST_TIMED_OUT, although their
+// records are in the log and may still be committed.
 func (d *delayedProduce) expire() {
 	if d.delayed.Complete() {
-		d.endWait()
-		d.setWaitErrors()
-		d.respond()
+		d.endWait(false)
 	}
 }
 
-// reply ends the wait when all partitions are acknowledged, or have failed.
-func (d *delayedProduce) reply() {
-	d.endWait()
-	d.finished()
-}
-
-// endWait cleans up after wait. It runs on the loop, and only for the caller whose delayed.Complete
-// succeeded.
-func (d *delayedProduce) endWait() {
+// endWait runs on the loop, and only for the caller whose delayed.Complete has succeeded.
+func (d *delayedProduce) endWait(allDone bool) {
 	d.r.Metrics.waitingProduces(-1)
 	d.r.async = false
+	d.respond(allDone)
 }
 
-// finished responds when every partition is acknowledged or has failed, so that no partition refers
-// to the request any more. Loop only.
-func (d *delayedProduce) finished() {
-	d.setWaitErrors()
-	d.markReusable()
-	d.respond()
-}
-
-// setWaitErrors sets the errors of the unacknowledged partitions in the response.
-func (d *delayedProduce) setWaitErrors() {
-	for i := range d.waits {
-		w := &d.waits[i]
-		switch {
-		case w.state.Load() != partDone:
-			d.failPartition(w.part, nil, errProduceTimeout)
-		case w.err != nil:
-			topic, _ := d.b.Replicas.TopicByID(d.appended[i].partition.TopicID())
-			d.failPartition(w.part, topic, w.err)
+// respond encodes the response and sends it. Unless allDone, a partition still refers to the request, which is then not reused. Loop only.
+func (d *delayedProduce) respond(allDone bool) {
+	for i := range d.appended {
+		a := &d.appended[i]
+		switch part := &d.resp.Topics[a.where.topic].Partitions[a.where.partition]; {
+		case !a.done.Load():
+			d.failPartition(part, nil, errProduceTimeout)
+		case a.err != nil:
+			topic, _ := d.b.Replicas.TopicByID(a.partition.TopicID())
+			d.failPartition(part, topic, a.err)
 		}
 	}
-}
-
-// respond encodes the response and sends it. Loop only.
-func (d *delayedProduce) respond() {
+	if allDone {
+		d.markReusable()
+	}
 	r := d.r
 	r.chargeTime()
 	d.resp.ThrottleMillis = r.throttleMs()

@@ -86,11 +86,11 @@ func (d *delayedProduce) takeForwarded() {
 			topic, _ := d.b.Replicas.TopicByID(f.Partition.TopicID())
 			d.failPartition(part, topic, f.Err)
 		case d.req.Acks != 0:
-			a := appended{partition: f.Partition, topic: f.where.topic, index: f.where.partition, info: f.Info, atSource: f.AtSource}
+			var limit time.Duration
 			if !f.Records.HasProducerID() {
-				a.mirrorWait = min(maxMirrorWait, time.Duration(d.req.TimeoutMs)*time.Millisecond/2)
+				limit = min(maxMirrorWait, time.Duration(d.req.TimeoutMs)*time.Millisecond/2)
 			}
-			d.appended = append(d.appended, a)
+			d.appended = append(d.appended, appended{partition: f.Partition, where: f.where, info: f.Info, atSource: f.AtSource, mirrorWait: limit})
 		}
 	}
 	d.forwarded = nil

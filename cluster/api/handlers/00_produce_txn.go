@@ -45,9 +45,8 @@ func (d *delayedProduce) txnOptions(where position, o *engine.AppendOptions) {
 }
 
 // addPartitionsToTxn asks the coordinator to add or verify all remaining partitions on which the
-// request starts a transaction. Afterwards it calls the function then, on any goroutine. It may block
-// on the disk.
-func (d *delayedProduce) addPartitionsToTxn(then func()) {
+// request starts a transaction, and then resumes the appends. It may block on the disk.
+func (d *delayedProduce) addPartitionsToTxn() {
 	a := txn.Addition{TransactionalID: string(d.req.TransactionID), ProducerID: recordbatch.NoProducerID, Broker: true}
 	var places []position
 	several := false
@@ -86,16 +85,16 @@ func (d *delayedProduce) addPartitionsToTxn(then func()) {
 		for i, where := range places {
 			d.txnStarts[where].err = addPartitionsError(codes[i], d.req.Version)
 		}
-		then()
+		d.resume()
 	}
 	switch {
 	case len(places) == 0:
-		then()
+		d.resume()
 	case several:
 		for _, where := range places {
 			d.txnStarts[where].err = errSeveralProducers
 		}
-		then()
+		d.resume()
 	default:
 		d.b.TxnRouter.AddPartitions(a, d.req.Version < produceAddsPartitions, record)
 	}

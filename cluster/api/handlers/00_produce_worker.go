@@ -42,7 +42,7 @@ const (
 type continuation func()
 
 // awaitCoordinator lets the coordinator confirm the transactions that the remaining batches start.
-func (d *delayedProduce) awaitCoordinator() { d.onWorker(func() { d.addPartitionsToTxn(d.resume) }) }
+func (d *delayedProduce) awaitCoordinator() { d.onWorker(d.addPartitionsToTxn) }
 
 // awaitSchemas looks up the schema ids that this broker does not know.
 func (d *delayedProduce) awaitSchemas() { d.schemas.Resolve(d.resume) }

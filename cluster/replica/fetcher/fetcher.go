@@ -100,11 +100,10 @@ func (s *Set) newFetcher(leader int32, index int, isolated bool) *fetcher {
 	}
 	f, catchUp := one(2*index), one(2*index+1)
 	f.pair, catchUp.pair, catchUp.isCatchUp = catchUp, f, true
-	if isolated {
-		return f
+	if !isolated {
+		f.place = engine.OnLoop
 	}
-	f.place = engine.OnLoop
-	if loops := s.cfg.Loops; len(loops) > 0 {
+	if loops := s.cfg.Loops; !isolated && len(loops) > 0 {
 		f.loop = loops[len(s.all)%len(loops)]
 	}
 	return f

@@ -61,7 +61,7 @@ func TestLateFetcherChangesNothing(t *testing.T) {
 	for name, late := range map[string]func(*fetcher, *partition, *kmsg.FetchResponseTopicPartition){
 		"truncation": func(f *fetcher, part *partition, data *kmsg.FetchResponseTopicPartition) {
 			data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset = part.epoch, 1
-			f.processPartition(engine.OnWorker, part, data)
+			f.processPartition(part, data)
 			f.truncate()
 		},
 		"full truncation": func(f *fetcher, part *partition, _ *kmsg.FetchResponseTopicPartition) {
@@ -69,7 +69,7 @@ func TestLateFetcherChangesNothing(t *testing.T) {
 		},
 		"log start offset": func(f *fetcher, part *partition, data *kmsg.FetchResponseTopicPartition) {
 			data.LogStartOffset = 3
-			f.processPartition(engine.OnWorker, part, data)
+			f.processPartition(part, data)
 		},
 		"remote restart": func(f *fetcher, part *partition, _ *kmsg.FetchResponseTopicPartition) {
 			f.failed(part, f.restart(part, &RemoteState{End: 100}, 0))

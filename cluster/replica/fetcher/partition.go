@@ -72,11 +72,9 @@ func (part *partition) awaits(number int) bool {
 	return part.state == fetching && part.requestedIn > 0 && number >= part.requestedIn
 }
 
-// processPartition processes one partition of a fetch response. Its only error is engine.ErrWouldBlock.
-func (f *fetcher) processPartition(here engine.Place, part *partition, data *kmsg.FetchResponseTopicPartition) error {
+// processPartition processes one partition of a fetch response. It may wait for the disk.
+func (f *fetcher) processPartition(part *partition, data *kmsg.FetchResponseTopicPartition) {
 	switch code := protocol.ErrorCode(data.ErrorCode); {
-	case !here.MayWait():
-		return f.appendOnLoop(part, data)
 	case code == protocol.FencedLeaderEpoch: // the metadata will name the new leader
 		f.end(part, errFenced)
 	case code == protocol.OffsetOutOfRange:
@@ -94,7 +92,6 @@ func (f *fetcher) processPartition(here engine.Place, part *partition, data *kms
 	default:
 		f.admit(part, data)
 	}
-	return nil
 }
 
 // admit appends a response, unless the replica must copy the partition again from the start.
@@ -180,7 +177,7 @@ func (f *fetcher) takeOffsets(part *partition, data *kmsg.FetchResponseTopicPart
 
 // appendInGroup appends batches, which share a commit round with the other partitions of the response.
 func (f *fetcher) appendInGroup(part *partition, batches []byte) (engine.AppendInfo, error) {
-	info, err := f.commits.AppendAsFollower(engine.OnWorker, part.log, batches, part.epoch)
+	info, err := part.writer().Replicate(engine.OnWorker, batches, &f.commits)
 	if f.uncommitted += len(batches); f.uncommitted >= engine.CommitGroupBytes {
 		f.commit()
 	}
@@ -189,7 +186,7 @@ func (f *fetcher) appendInGroup(part *partition, batches []byte) (engine.AppendI
 
 // commit asks for the commit round of the appends so far. It does not block.
 func (f *fetcher) commit() {
-	f.commits.CommitOn(f.loop)
+	f.commits.Commit(f.loop)
 	f.uncommitted = 0
 }
 

@@ -10,8 +10,8 @@ import (
 	"kserver/protocol"
 )
 
-// A response is processed in two passes. The first runs on the event loop that has read the response, and takes the partitions
-// that only need a write to the page cache. The second pass has those that would block, and runs on the executor's goroutine.
+// A response is processed in two passes. The first runs on the thread that has read it. A connection's goroutine may wait for the disk,
+// and takes all partitions. An event loop leaves those that would block to a second pass, on the executor's goroutine.
 
 // loopBytes is how many bytes of a response an event loop appends, at most. That takes about a millisecond.
 const loopBytes = engine.CommitGroupBytes
@@ -29,15 +29,7 @@ func (f *fetcher) receive(r *response) {
 	if r.err == nil {
 		f.cfg.Contacts.Responded(f.leader)
 	}
-	if f.place == engine.OnLoop {
-		serial.Begin(f.exec, func() func() { return f.handleResponse(r) })
-		return
-	}
-	serial.Run(f.exec, func() { // the connection has no other request, so its goroutine may wait for the disk
-		if secondPass := f.handleResponse(r); secondPass != nil {
-			secondPass()
-		}
-	})
+	serial.Begin(f.exec, func() func() { return f.handleResponse(r) })
 }
 
 // handleResponse does the first pass, and returns the second, or nil if none is needed.
@@ -49,7 +41,7 @@ func (f *fetcher) handleResponse(r *response) (secondPass func()) {
 	}
 	f.processing = &syncWait{f: f, began: f.cfg.Clock.Now()}
 	f.processing.pending.Store(1)
-	if f.place == engine.OnLoop && f.processPartitions(engine.OnLoop, r) == nil {
+	if f.processPartitions(f.place, r) == nil {
 		f.finishResponse(r)
 		return nil
 	}
@@ -96,7 +88,9 @@ func (f *fetcher) processPartitions(here engine.Place, r *response) (blocked err
 				continue
 			}
 			f.cfg.Yield("processing a fetched partition")
-			if err := f.processPartition(here, part, data); err != nil {
+			if here.MayWait() {
+				f.processPartition(part, data)
+			} else if err := f.appendOnLoop(part, data); err != nil {
 				left, blocked = append(left, *data), err
 			}
 		}
@@ -113,7 +107,7 @@ func (f *fetcher) appendOnLoop(part *partition, data *kmsg.FetchResponseTopicPar
 		f.processing.bytes+len(data.RecordBatches) > loopBytes, protocol.AppendedMs(data) != 0:
 		return engine.ErrWouldBlock
 	case len(data.RecordBatches) > 0:
-		info, err := f.commits.AppendAsFollower(engine.OnLoop, part.log, data.RecordBatches, part.epoch)
+		info, err := part.writer().Replicate(engine.OnLoop, data.RecordBatches, &f.commits)
 		if err != nil {
 			return engine.ErrWouldBlock // the second pass tries again, and handles any other error
 		}

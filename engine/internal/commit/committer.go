@@ -63,11 +63,11 @@ func (c *Committer) Start() {
 // Request asks for a round that covers everything written to l so far.
 func (c *Committer) Request(l *State) {
 	if c.Enqueue(l) {
-		c.RequestRound()
+		c.request(nil)
 	}
 }
 
-// Enqueue adds l to the next round. If it returns true, the caller must call RequestRound or RequestRoundOn.
+// Enqueue adds l to the next round. If it returns true, the caller must call RequestRound.
 func (c *Committer) Enqueue(l *State) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,7 +107,7 @@ func (c *Committer) takeQueueLocked() (r *round) {
 	if n := len(c.spare); n > 0 {
 		r, c.spare = c.spare[n-1], c.spare[:n-1]
 	} else {
-		r = newRound(c)
+		r = &round{c: c}
 	}
 	r.logs, c.queue = c.queue, r.logs[:0]
 	r.progress = progress{invalidations: c.invalidations, began: c.dir.Clock.Now(), threads: c.cfg.Threads(c.requests)}

@@ -32,17 +32,15 @@ type round struct {
 	segments []segmentSync     // that the round must sync
 	names    []disk.SyncTarget // likewise
 
-	inFlight atomic.Int32 // operations that an event loop has submitted
+	inFlight atomic.Int32 // operations that have begun, and for which no thread waits
 	refused  atomic.Bool  // the kernel has not run one of them
-	wrote    func(ran bool, err error)
 }
 
 // progress is the part of a round that is reset for each use.
 type progress struct {
 	invalidations []invalidation
 	began         time.Time
-	threads       int     // goroutines that share the work on the logs
-	by            *thread // the event loop whose operations are in flight
+	threads       int // goroutines that share the work on the logs
 
 	journalReady bool // when the round began
 	dropsJournal bool // the journal was broken then
@@ -68,17 +66,6 @@ type segmentSync struct {
 	err  error
 }
 
-func newRound(c *Committer) *round {
-	r := &round{c: c}
-	r.wrote = func(ran bool, err error) {
-		if ran {
-			r.noteWritten(err)
-		}
-		r.operationEnded(ran)
-	}
-	return r
-}
-
 // begin prepares the round and packs its first frame. Earlier rounds may still run.
 func (r *round) begin(here place.Place) error {
 	j := r.c.journal
@@ -91,16 +78,6 @@ func (r *round) begin(here place.Place) error {
 		return err
 	}
 	return r.pack(place.OnLoop) // also on a worker: only the oldest round may wait for room in the journal
-}
-
-// operationEnded is called for each submitted operation, on any goroutine.
-func (r *round) operationEnded(ran bool) {
-	if !ran {
-		r.refused.Store(true)
-	}
-	if r.inFlight.Add(-1) == 0 {
-		r.c.completed(r.by, r)
-	}
 }
 
 // prepare captures the writes of the logs, and chooses those for the journal.

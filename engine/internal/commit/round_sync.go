@@ -90,14 +90,13 @@ func (r *round) submitSyncs(t *thread) error {
 		}
 		return place.ErrWouldBlock
 	}
-	r.by = t
 	r.inFlight.Store(int32(len(r.segments)))
 	for i := range r.segments {
 		s := &r.segments[i]
 		t.loop.Submit(s.File(), nil, 0, func(ran bool, err error) {
 			s.EndSync(err)
 			s.done, s.err = ran, err
-			r.operationEnded(ran)
+			r.c.completed(t, r, ran)
 		})
 	}
 	return nil

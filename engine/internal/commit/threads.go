@@ -40,7 +40,11 @@ func (c *Committer) report(t *thread, event func() schedule.Effect) schedule.Act
 
 	switch effect.Do {
 	case schedule.Wake:
-		c.wake(toWake)
+		if toWake == worker {
+			c.Wake()
+		} else {
+			toWake.loop.UseFiles(toWake.work, toWake.skipped, c.dir.Isolated())
+		}
 	case schedule.Begin:
 		c.begin(t, newest)
 	case schedule.Write:
@@ -51,11 +55,9 @@ func (c *Committer) report(t *thread, event func() schedule.Effect) schedule.Act
 	return effect.Do
 }
 
-// RequestRound makes the committer's goroutine commit the queued work. It never blocks.
-func (c *Committer) RequestRound() { c.request(nil) }
-
-// RequestRoundOn is like RequestRound, but an event loop does the round if it can. The loop may be nil.
-func (c *Committer) RequestRoundOn(loop background.EventLoop) { c.request(c.goroutine.EventLoop(loop)) }
+// RequestRound has the queued work committed: by an event loop if it can, and otherwise by the committer's goroutine. The loop may
+// be nil. It never blocks.
+func (c *Committer) RequestRound(loop background.EventLoop) { c.request(c.goroutine.EventLoop(loop)) }
 
 func (c *Committer) request(loop background.EventLoop) {
 	c.report(nil, func() schedule.Effect { return c.schedule.Requested(c.threadLocked(loop).id, c.queueLocked()) })
@@ -75,17 +77,9 @@ func (c *Committer) threadLocked(loop background.EventLoop) *thread {
 			did = c.next(t)
 		}
 	}
-	t.skipped = func() { c.report(t, func() schedule.Effect { return c.schedule.Skipped(t.id, c.queueLocked()) }) }
+	t.skipped = func() { c.report(t, func() schedule.Effect { return c.schedule.Skipped(t.id) }) }
 	c.threads = append(c.threads, t)
 	return t
-}
-
-func (c *Committer) wake(t *thread) {
-	if t == worker {
-		c.Wake()
-	} else {
-		t.loop.UseFiles(t.work, t.skipped, c.dir.Isolated())
-	}
 }
 
 // next lets t do whatever the schedule has for it.
@@ -109,7 +103,7 @@ func (c *Committer) step() (worked bool) {
 
 // RunRound is step on the calling goroutine, which also begins a round that a loop has requested.
 func (c *Committer) RunRound() bool {
-	c.RequestRound()
+	c.request(nil)
 	return c.step()
 }
 
@@ -134,9 +128,10 @@ func (c *Committer) write(t *thread, r *round) {
 	if t != worker && r.submitFrame(t) == nil {
 		return
 	}
+	r.inFlight.Store(1)
 	c.goroutine.Go(func() {
 		r.write()
-		c.completed(worker, r)
+		c.completed(worker, r, true)
 		c.assist()
 	})
 }
@@ -159,8 +154,14 @@ func (c *Committer) blocked(t *thread, r *round) {
 	c.report(t, func() schedule.Effect { return c.schedule.Blocked(t.id, slices.Index(c.running, r)) })
 }
 
-// completed is called, on any goroutine, when the write or the syncs that t has started for r have ended.
-func (c *Committer) completed(t *thread, r *round) {
+// completed is called, on any goroutine, for each operation that t has started for r. ran is false if the kernel has refused it.
+func (c *Committer) completed(t *thread, r *round, ran bool) {
+	if !ran {
+		r.refused.Store(true)
+	}
+	if r.inFlight.Add(-1) > 0 {
+		return
+	}
 	if planted.Is(planted.RoundsUnordered) && r.written {
 		r.acknowledgeTooSoon()
 	}

@@ -33,8 +33,8 @@ func (d *Dir) WithSlot(write func() error) error {
 	if !d.Isolated() {
 		return write()
 	}
-	if err := d.awaitSlot(); err != nil {
-		return err
+	if !d.TrySlot() && !d.awaitSlot() {
+		return fmt.Errorf("%w: writes to %s do not complete", ondisk.ErrStorage, d.Path)
 	}
 	defer d.ReleaseSlot()
 	return write()
@@ -57,19 +57,16 @@ func (d *Dir) ReleaseSlot() {
 	<-d.isolation.slots
 }
 
-func (d *Dir) awaitSlot() error {
-	if d.TrySlot() {
-		return nil
-	}
+func (d *Dir) awaitSlot() bool {
 	poll := time.NewTicker(isolationPoll)
 	defer poll.Stop()
 	for d.isolation.writes.Wait() < d.watch.cfg.Timeout/stallTicks {
 		select {
 		case d.isolation.slots <- struct{}{}:
 			d.isolation.writes.Begin()
-			return nil
+			return true
 		case <-poll.C:
 		}
 	}
-	return fmt.Errorf("%w: writes to %s do not complete", ondisk.ErrStorage, d.Path)
+	return false
 }

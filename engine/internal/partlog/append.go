@@ -67,7 +67,7 @@ type AppendInfo struct {
 
 // pendingAppend carries one append, of a leader or a follower, through its steps:
 //
-//	run -> lead or replicate, without a lock -> fastPath or slowPath, with appendMu -> check, Log.write, Log.afterWrite
+//	run -> lead or replicate, without a lock -> fastPath or slowPath, with appendMu -> check, write, applyFlushPolicy
 type pendingAppend struct {
 	AppendOptions
 	log     *Log
@@ -190,15 +190,6 @@ func (a *pendingAppend) check() (sum batchSummary, err error) {
 	}
 	a.info.FirstOffset, a.info.LastOffset = sum.first, sum.last
 	return sum, nil
-}
-
-// write writes the batches, and asks for a commit as the flush policy says. appendMu is held.
-func (a *pendingAppend) write(sum batchSummary, lastPageCached bool) error {
-	err := a.log.write(a.batches, sum, a.cfg, lastPageCached)
-	if err == nil {
-		a.relaxedEnd = a.log.afterWrite(a.cfg, sum.last+1, a.Group)
-	}
-	return err
 }
 
 // prepareForAppends loads the log and creates its directory, if that has not been done.

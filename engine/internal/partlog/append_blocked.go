@@ -6,7 +6,6 @@ import (
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/place"
 	"kserver/engine/vfs"
-	"kserver/protocol/recordbatch"
 )
 
 // blockReason is the ErrWouldBlock of an append. It says why the caller's place or budget is not enough.
@@ -58,14 +57,6 @@ func (a *pendingAppend) needsDisk(f vfs.File, sum batchSummary) error {
 // risks it, and never in a coordinator's log: coordinators wait for fast holders on the event loops.
 func (l *Log) allowsFastPath(here place.Place) bool {
 	return !l.Isolated() || (here == place.InAttempt && l.spaceClass() == disk.ForRecords)
-}
-
-func isAbortMarker(b recordbatch.Batch) bool {
-	if !b.IsControl() {
-		return false
-	}
-	marker, _ := b.TxnMarker() // an unreadable marker counts as an abort
-	return !marker.Commit
 }
 
 // RefuseUnloaded counts an append that a loop does not try because the log is not loaded, and returns its ErrWouldBlock.

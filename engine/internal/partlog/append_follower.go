@@ -15,17 +15,12 @@ import (
 // Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On
 // error, no part of b is in the log, unless b reaches 2^31 offsets past the log end: then its first batches may be.
 func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.AsFollower(leaderEpoch).append(place.OnWorker, b, nil)
+	return l.AsFollower(leaderEpoch).Replicate(place.OnWorker, b, nil)
 }
 
-// AppendRestored is AppendAsFollower for a leader that copies its records from a backup or from another cluster.
-func (l *Log) AppendRestored(b []byte, leaderEpoch int32) error {
-	_, err := l.AsLeader(leaderEpoch).append(place.OnWorker, b, nil)
-	return err
-}
-
-// append implements AppendAsFollower and AppendRestored. g may be nil.
-func (w Writer) append(here place.Place, b []byte, g *CommitGroup) (AppendInfo, error) {
+// Replicate is AppendAsFollower in any place, and as part of g unless that is nil. A leader uses it to copy its records from a backup
+// or from another cluster. On a loop, it fails with ErrWouldBlock unless a write to the page cache is enough.
+func (w Writer) Replicate(here place.Place, b []byte, g *CommitGroup) (AppendInfo, error) {
 	o := AppendOptions{LeaderEpoch: w.epoch, Origin: originReplication, Place: here, Group: g}
 	a := pendingAppend{AppendOptions: o, log: w.log, role: w.role}
 	return a.run(b)

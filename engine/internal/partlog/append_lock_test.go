@@ -84,7 +84,7 @@ func TestFollowerAppendOnLoop(t *testing.T) {
 	disk.StartLog()
 	for i := range 100 {
 		b, before := nextBatches(1+i%70), len(disk.Log())
-		_, err := g.AppendAsFollower(place.OnLoop, l, b, 0)
+		_, err := l.AsFollower(0).Replicate(place.OnLoop, b, &g)
 		for _, op := range disk.Log()[before:] {
 			if err != nil || !strings.HasPrefix(op, string(vfs.OpWrite)) {
 				t.Fatalf("%s, with the result %v", op, err)
@@ -92,7 +92,7 @@ func TestFollowerAppendOnLoop(t *testing.T) {
 		}
 		if errors.Is(err, ErrWouldBlock) {
 			refused++
-			_, err = g.AppendAsFollower(place.OnWorker, l, b, 0)
+			_, err = l.AsFollower(0).Replicate(place.OnWorker, b, &g)
 		}
 		must(t, err)
 	}
@@ -100,7 +100,7 @@ func TestFollowerAppendOnLoop(t *testing.T) {
 		t.Errorf("%d of %d records in %d segments, %d appends refused", l.LogEndOffset(), next, n, refused)
 	}
 	must(t, whileLocked(l, func() {
-		if _, err := g.AppendAsFollower(place.OnLoop, l, nextBatches(1), 0); !errors.Is(err, ErrWouldBlock) {
+		if _, err := l.AsFollower(0).Replicate(place.OnLoop, nextBatches(1), &g); !errors.Is(err, ErrWouldBlock) {
 			t.Errorf("with the lock held: %v", err)
 		}
 	}))

@@ -83,3 +83,11 @@ func (c checkedBatches) summary() batchSummary {
 	}
 	return sum
 }
+
+func isAbortMarker(b recordbatch.Batch) bool {
+	if !b.IsControl() {
+		return false
+	}
+	marker, _ := b.TxnMarker() // an unreadable marker counts as an abort
+	return !marker.Commit
+}

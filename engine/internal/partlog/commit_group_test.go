@@ -18,7 +18,7 @@ func TestCommitGroup(t *testing.T) {
 		l := create(t, m, TopicPartition{Topic: "t", Partition: int32(len(logs))}, DefaultLogConfig())
 		l.Follow(1)
 		m.Step()
-		if _, err := g.AppendAsFollower(place.OnWorker, l, batch, 1); err != nil {
+		if _, err := l.AsFollower(1).Replicate(place.OnWorker, batch, &g); err != nil {
 			t.Fatal(err)
 		}
 		logs = append(logs, l)
@@ -39,8 +39,8 @@ func TestCommitGroup(t *testing.T) {
 		follow(batchSpec{}.Build(t))
 	}
 	check("before Commit", 0, 0)
-	g.Commit()
+	g.Commit(nil)
 	check("after Commit", 1, 3)
-	g.Commit()
+	g.Commit(nil)
 	check("after an empty Commit", 1, 3)
 }

@@ -46,7 +46,8 @@ func (a *pendingAppend) validate(b []byte) (err error) {
 		return nil
 	}
 	v, err := a.validateRecords(b, now)
-	mayBeDuplicate := len(v.Batch) > 0 && v.Batch.HasProducerID() && isInvalid(err)
+	_, invalid := errors.AsType[*recordbatch.InvalidError](err)
+	mayBeDuplicate := invalid && len(v.Batch) > 0 && v.Batch.HasProducerID()
 	if err != nil && !mayBeDuplicate {
 		return err
 	}
@@ -57,11 +58,6 @@ func (a *pendingAppend) validate(b []byte) (err error) {
 		*a.Validation = a.valid
 	}
 	return nil
-}
-
-func isInvalid(err error) bool {
-	_, ok := errors.AsType[*recordbatch.InvalidError](err)
-	return ok
 }
 
 // validateOptions pools the options, which would otherwise be the only allocation of an append.

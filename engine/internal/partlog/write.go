@@ -10,9 +10,10 @@ import (
 	"kserver/engine/vfs"
 )
 
-// write appends b, whose offsets are final, to the active segment. It updates indexes, producer state, epochs and offsets only
+// write appends the batches, whose offsets are final, to the active segment. It updates indexes, producer state, epochs and offsets only
 // after the bytes are in the file. appendMu is held, and no roll or sync is due.
-func (l *Log) write(b checkedBatches, sum batchSummary, cfg *LogConfig, lastPageCached bool) error {
+func (a *pendingAppend) write(sum batchSummary, lastPageCached bool) error {
+	l, b, cfg := a.log, a.batches, a.cfg
 	s := l.activeLocked()
 	opened := s.File() == nil
 	f, err := s.AcquireToWrite()
@@ -51,6 +52,7 @@ func (l *Log) write(b checkedBatches, sum batchSummary, cfg *LogConfig, lastPage
 	l.publishAppend(s, b, start, sum)
 	l.viewMu.Unlock()
 	l.dir().Owner.Appended(len(b), now)
+	a.applyFlushPolicy(sum.last + 1)
 	return nil
 }
 
@@ -98,26 +100,26 @@ func (l *Log) appendFailed(err error) error {
 	return l.dir().WriteFailed(fmt.Errorf("append to %s: %w", l.tp, err))
 }
 
-// afterWrite applies the topic's flush policy and requests a commit round if needed, through g, which
-// may be nil. It returns the new durable end offset for a relaxed log, otherwise 0. appendMu is held.
-func (l *Log) afterWrite(cfg *LogConfig, end int64, g *CommitGroup) (relaxedEnd int64) {
+// applyFlushPolicy requests a commit round for the records before end, if the topic's settings need one. appendMu is held.
+func (a *pendingAppend) applyFlushPolicy(end int64) {
+	l, cfg := a.log, a.cfg
 	if cfg.FlushMessages == 1 {
-		g.request(l)
-		return 0
+		a.Group.request(l)
+		return
 	}
+	a.relaxedEnd = end
 	if l.env.Pool.Crowded() {
 		l.env.FreeDescriptors()
 	}
-	if cfg.FlushMessages == math.MaxInt64 && cfg.FlushMs == math.MaxInt64 {
-		return end // no sync is planned, so early writeback gains nothing: leave it to the kernel
-	}
-	if end-l.commits.End() >= cfg.FlushMessages {
-		g.request(l)
-	} else {
+	switch {
+	case cfg.FlushMessages == math.MaxInt64 && cfg.FlushMs == math.MaxInt64:
+		// No sync is planned, so early writeback gains nothing: leave it to the kernel.
+	case end-l.commits.End() >= cfg.FlushMessages:
+		a.Group.request(l)
+	default:
 		l.dir().Committer.ScheduleWriteback(l.activeLocked(), relaxedWriteback)
 		l.scheduleFlush(cfg)
 	}
-	return end
 }
 
 // scheduleFlush enforces flush.ms. A log has at most one timer, and only while it has unflushed data.

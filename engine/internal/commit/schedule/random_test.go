@@ -80,7 +80,7 @@ func (w *world) carryOut(t Thread, e Effect, again func()) {
 	case Wake:
 		w.later(func() {
 			if e.Thread != Worker && w.chance() {
-				w.carryOut(e.Thread, w.Skipped(e.Thread, w.queue()), nil)
+				w.carryOut(e.Thread, w.Skipped(e.Thread), nil)
 			} else {
 				w.work(e.Thread)
 			}

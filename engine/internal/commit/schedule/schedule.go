@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -71,11 +72,11 @@ func (s *State) Requested(t Thread, q Queue) Effect {
 // Next reports that t is free. It must report Next again after a Begin or a Finish.
 func (s *State) Next(t Thread, q Queue) Effect {
 	s.answered(t)
-	mayStart := t == s.starter(q) || (t != Worker && s.loopsMayBegin(q))
+	starter := s.starter(cmp.Or(t, s.requester), q) // a loop that is at work already saves the requester's wake-up
 	switch {
 	case s.mayFinish(t):
 		return s.finish()
-	case s.mayBegin(q) && mayStart:
+	case s.mayBegin(q) && t == starter:
 		s.rounds = append(s.rounds, round{async: t != Worker || q.MaxRounds > 1})
 		return Effect{Do: Begin}
 	case s.mayFinish(Worker):
@@ -85,15 +86,12 @@ func (s *State) Next(t Thread, q Queue) Effect {
 }
 
 // Skipped reports that a loop was woken, but cannot work on files now.
-func (s *State) Skipped(loop Thread, q Queue) Effect {
+func (s *State) Skipped(loop Thread) Effect {
 	s.answered(loop)
 	if s.requester == loop {
 		s.requester = Worker
 	}
-	if s.mayFinish(Worker) || s.mayBegin(q) {
-		return s.wake(Worker)
-	}
-	return Effect{}
+	return s.wake(Worker)
 }
 
 // Assist is Next for any other goroutine that may wait, such as one that has written a frame. It begins no round.
@@ -171,25 +169,21 @@ func (s *State) mayBegin(q Queue) bool {
 	return !s.excluded && n < q.MaxRounds && (n == 0 || s.rounds[n-1].overlapped)
 }
 
-func (s *State) loopsMayBegin(q Queue) bool {
+// starter returns the thread that should begin the next round: the preferred one, unless no loop may.
+func (s *State) starter(preferred Thread, q Queue) Thread {
 	backingOff := !s.refusedAt.IsZero() && q.Now.Sub(s.refusedAt) < RefusalBackoff
-	return !q.NeedsWorker && !backingOff
-}
-
-// starter returns the thread that should begin the next round.
-func (s *State) starter(q Queue) Thread {
-	if s.loopsMayBegin(q) {
-		return s.requester
+	if q.NeedsWorker || backingOff {
+		return Worker
 	}
-	return Worker
+	return preferred
 }
 
-// offer wakes that thread if the round may begin. Otherwise whoever ends a running round gets here again.
+// offer wakes the starter of the next round if that may begin. Otherwise whoever ends a running round gets here again.
 func (s *State) offer(q Queue) Effect {
 	if !s.mayBegin(q) {
 		return Effect{}
 	}
-	return s.wake(s.starter(q))
+	return s.wake(s.starter(s.requester, q))
 }
 
 func (s *State) wake(t Thread) Effect {

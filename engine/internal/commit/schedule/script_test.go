@@ -53,7 +53,7 @@ func (s *script) run(words []string) (effect Effect, isEvent bool) {
 	case "next":
 		effect = s.Next(s.thread(words[1]), s.queue)
 	case "skipped":
-		effect = s.Skipped(s.thread(words[1]), s.queue)
+		effect = s.Skipped(s.thread(words[1]))
 	case "assist":
 		effect = s.Assist(s.queue)
 	case "packed":
