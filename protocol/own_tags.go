@@ -59,9 +59,7 @@ const (
 	// TagGeneration is in a RaftMessages request, and in the response to a fetch of the metadata log: the
 	// Generation of the sender's log.
 	TagGeneration = 10_020
-	// TagTakesRedacted is in a DescribeLogs request, and is empty: the sender can use metadata without secrets.
-	// Only a node of 0.8.0 asks for it.
-	TagTakesRedacted = 10_021
+	// 10_021 is not free: 0.9.0 sends it in a DescribeLogs request.
 	// TagLease is in a BrokerHeartbeat response: the duration of the broker's lease (metadata.Lease).
 	TagLease = 10_030
 	// TagHandovers is in a BrokerHeartbeat response, with the partitions that the broker must drain (metadata.Handover),

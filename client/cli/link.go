@@ -97,7 +97,7 @@ func newLinkAlterCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if l.Settings.Forward != nil {
-			settings.Forward = orEmpty(settings.Forward) // nil would keep them
+			settings.Forward = orEmpty(settings.Forward) // with nil, a broker of 0.9.0 would keep them
 		}
 		change := operations.AlterLink{Action: operations.LinkAlter, Name: l.Name, Settings: &settings, ValidateOnly: *dryRun}
 		return changeLink(ctx, s, change, "altered", linkChanges(l.Settings, settings))

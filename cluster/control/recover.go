@@ -184,7 +184,6 @@ func (p *Plane) survey(s *recovery.Survey, nodes []peer.Node, controllers bool, 
 	var finished atomic.Int32
 	for i, node := range nodes {
 		req := &protocol.DescribeLogsRequest{Arguments: arguments}
-		req.UnknownTags.Set(protocol.TagTakesRedacted, nil)
 		p.cfg.Peers.Send(node, surveyClass, req, surveyTimeout, func(r kmsg.Response, err error) {
 			a := recovery.Answer{Node: node.ID, Address: node.Addr()}
 			a.Report, a.Err = recovery.ReportOf(r, err)

@@ -147,14 +147,12 @@ func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.A
 	}
 	before := stored.Settings
 	stored.Settings = *req.Settings
-	if req.Settings.Forward == nil {
-		stored.Settings.Forward = before.Forward
-	} else if len(req.Settings.Forward) == 0 {
+	if len(req.Settings.Forward) == 0 {
 		stored.Settings.Forward = nil
 	}
 	stored.Forwarded = slices.Compact(slices.Sorted(slices.Values(slices.Concat(stored.Forwarded, stored.Settings.Forward))))
 	if _, err := m.change(t, &metadata.LinkChange{Link: stored, Write: true, ValidateOnly: true}); errors.Is(err, peer.ErrUnsupported) {
-		return nil, protocol.Errorf(protocol.UnsupportedVersion, "The controller runs a release without links. Upgrade all nodes first.")
+		return nil, protocol.Errorf(protocol.UnsupportedVersion, "The controller runs Apache Kafka, which has no links. Replace it first.")
 	} else if err != nil {
 		return nil, err
 	}

@@ -19,10 +19,7 @@ import (
 // withoutCommits is the way out for an application whose commit is not carried.
 const withoutCommits = "a Flink job with an exactly-once sink needs an idle checkpoint before its savepoint, or a new uid for the sink"
 
-var (
-	errPartial  = errors.New("only a promotion of all the source's topics at once copies them")
-	errOldNodes = errors.New("a node here runs an earlier release: upgrade all nodes first")
-)
+var errPartial = errors.New("only a promotion of all the source's topics at once copies them")
 
 func commitsNotCarried(why string) operations.Reason {
 	return operations.Reason{Reason: "completed transactions (" + why + "): " + withoutCommits}
@@ -60,16 +57,6 @@ func (l *link) checkWhole(t *serial.Task, s *snapshot, topics probes) error {
 func forApplications(name string) bool {
 	internal := protocol.IsInternalTopic(name) || name == protocol.SchemasTopic || providerTopics().MatchString(name)
 	return !internal && protocol.ValidateTopicName(name) == nil
-}
-
-// checkUpgraded fails if a node runs 0.8.0. As a coordinator it would confirm a commit too early, and as the controller never.
-func (l *link) checkUpgraded(t *serial.Task) error {
-	_, err := l.m.change(t, &metadata.LinkChange{Link: l.Link, Write: true, Commits: true, ValidateOnly: true})
-	oldBroker := slices.ContainsFunc(l.m.image().Brokers(), func(b *metadata.Broker) bool { return !b.Forwards() })
-	if oldBroker || errors.Is(err, errOldNodes) {
-		return errOldNodes
-	}
-	return nil // after any other error, the first step may still succeed, and must have its commits
 }
 
 // carry stores commits under a new revision of the link. That also fences the first step of an earlier attempt, which may still be on

@@ -37,12 +37,10 @@ type gaps struct {
 	withheld sighting
 }
 
-const needsUpgrade = ", for which all nodes must be upgraded"
-
 var (
 	errGap       = errors.New("a topic that is not compacted has a gap")
-	errLate      = errors.New("its first copy has outlasted delete.retention.ms: it waits to be marked as unverified" + needsUpgrade)
-	errOvertaken = errors.New("the source's retention has overtaken its first copy: it waits for that to be noted" + needsUpgrade)
+	errLate      = errors.New("its first copy has outlasted delete.retention.ms: it waits to be marked as unverified")
+	errOvertaken = errors.New("the source's retention has overtaken its first copy: it waits for that to be noted")
 )
 
 // admitDeletion says why the mirror, which ends at own, cannot skip to the source's start.

@@ -143,12 +143,6 @@ func (m *Manager) change(t *serial.Task, c *metadata.LinkChange) (refused []oper
 	if err != nil {
 		return nil, err
 	}
-	if c.Write && len(c.Link.Settings.Forward) > 0 && c.ValidateOnly && !changed.Forwards {
-		return nil, protocol.Errorf(protocol.UnsupportedVersion, "The controller runs a release that cannot forward. Upgrade all nodes first.")
-	}
-	if c.Commits && c.ValidateOnly && !changed.Commits {
-		return nil, errOldNodes
-	}
 	return changed.Refused, serial.Within[error](t, nodeTimeout, errTimeout, func(done func(error)) {
 		m.cfg.Control.Await(changed.Offset, done)
 	})

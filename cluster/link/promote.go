@@ -84,10 +84,6 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 		return result, err
 	}
 	p.held = nil // a leader that has yet to learn of the step must not forward again
-	// A controller of 0.8.0 may have taken over since checkUpgraded.
-	if change.Commits && l.m.image().CommitsRevision(l.ID) != change.Link.Revision {
-		result.NotCopied = concat(listOf([]operations.Reason{commitsNotCarried(sentence(errOldNodes))}), result.NotCopied)
-	}
 	return result, nil
 }
 
@@ -134,7 +130,7 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	}
 	err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly || len(p.faults) > 0)
 	if len(commits) > 0 {
-		unproved := cmp.Or(p.l.checkWhole(t, after, topics), unread, p.l.checkUpgraded(t))
+		unproved := cmp.Or(p.l.checkWhole(t, after, topics), unread)
 		if unproved != nil {
 			commits, notCarried = nil, unproved
 		}

@@ -315,8 +315,8 @@ type LinkChanged struct {
 	// Offset is a metadata offset that includes the change.
 	Offset  int64               `json:"offset"`
 	Refused []operations.Reason `json:"refused,omitzero"`
-	// Forwards means that the link has operations.LinkSettings.Forward, which a controller of 0.8.0 would drop.
+	// Forwards and Commits repeat that the change has operations.LinkSettings.Forward, and LinkChange.Commits. Only a broker of 0.9.0
+	// reads them: without them it refuses to forward, and to carry commits.
 	Forwards bool `json:"forwards,omitempty"`
-	// Commits repeats LinkChange.Commits, for the same reason.
-	Commits bool `json:"commits,omitempty"`
+	Commits  bool `json:"commits,omitempty"`
 }

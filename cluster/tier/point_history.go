@@ -65,7 +65,7 @@ func (p *points) warnOfLosses(known, stored *backup.Points) {
 		return
 	}
 	if newest := known.History[len(known.History)-1]; p.now().Sub(newest.Taken) < p.retention()/2 && p.m.warnings.Allow(OpSnapshot, p.now()) {
-		p.m.cfg.Logger.Warn("the older recovery points were given up: a broker runs 0.8.0, or the bucket was claimed or restored",
+		p.m.cfg.Logger.Warn("the older recovery points were given up: the bucket was claimed or restored",
 			"points", len(known.History))
 	}
 }

@@ -289,7 +289,7 @@ type countsPolls struct {
 }
 
 func (s countsPolls) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, objstore.Info, error) {
-	if key == "backup/points" || key == "history" {
+	if key == "backup/points" {
 		*s.polls++
 	}
 	return s.Store.Get(ctx, key, offset, length)

@@ -303,12 +303,7 @@ func TestForwardedTopicsStayTheSources(t *testing.T) {
 	u.run(client.ExitNotFound, words("topic describe orders")...)
 	u.contains(exitFailed, "topic create orders", "Link prod forwards topics of this name")
 
-	// The commands of the last release send no patterns.
-	settings := operations.LinkSettings{Source: []string{address}, Topics: []string{".*"}, ExcludeGroups: []string{"g"}}
-	change := operations.AlterLink{Action: operations.LinkAlter, Name: "prod", Settings: &settings}
-	if _, err := client.AlterLink(t.Context(), cl, change); err != nil {
-		t.Fatal(err)
-	}
+	u.run(exitOK, words("link alter prod --exclude-groups g")...)
 	u.contains(exitOK, "link status prod", "forward orders.* exclude-groups g")
 	u.contains(exitOK, "link alter prod --forward=", "forward orders.* -> none")
 	u.contains(exitOK, "link status prod", "topics .* exclude-groups g")

@@ -21,8 +21,7 @@ type LinkSettings struct {
 	Groups        []string `json:"groups,omitzero"`
 	ExcludeGroups []string `json:"exclude_groups,omitzero"`
 	ACLs          bool     `json:"acls,omitempty"`
-	// Forward selects the mirrors that accept records, and pass them to the source. In LinkAlter, nil keeps the stored
-	// patterns, because the commands of 0.8.0 send back only the fields that they know.
+	// Forward selects the mirrors that accept records, and pass them to the source.
 	Forward []string `json:"forward,omitzero"`
 	// Rate limits the bytes per second that each broker reads from the source. 0 is no limit.
 	Rate int64 `json:"rate,omitempty"`

@@ -90,8 +90,6 @@ type CheckRestore struct {
 	// Store asks for the fingerprint of the object that Probe names, or else of the bucket's owner.
 	Store bool   `json:"store,omitempty"`
 	Probe string `json:"probe,omitempty"`
-	// Copies is ignored. The commands of 0.8.0 send it, and an unknown field is refused.
-	Copies bool `json:"copies,omitempty"`
 	// Partitions asks the broker to read the last restored record of those that it leads.
 	Partitions []RestoredPartition `json:"partitions,omitempty"`
 }

@@ -77,7 +77,7 @@ func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metad
 	}
 	if err == nil && change.Write {
 		records = planUniqueProducerIDs(image, l)
-		err = cmp.Or(c.checkLinkConfigs(l), checkLinkEnd(image, change), checkForwarding(image, l))
+		err = cmp.Or(c.checkLinkConfigs(l), checkLinkEnd(image, change))
 	}
 	acls, aclErr := c.planLinkACLs(image, l, change.ACLs)
 	steps, stepErr := c.planMirrorSteps(image, l, change.Steps)
@@ -107,17 +107,6 @@ func planUniqueProducerIDs(image *metadata.MetadataImage, l *metadata.Link) []me
 	}
 	jump := int64(binary.BigEndian.Uint64(l.ID[8:]) % producerIDSpread)
 	return metadata.ProducerIDsRestored(max(next, recordbatch.FirstUniqueProducerID) + 1 + jump)
-}
-
-func checkForwarding(image *metadata.MetadataImage, l *metadata.Link) *protocol.Error {
-	stored, _ := image.Link(l.Name)
-	begins := len(l.Settings.Forward) > 0 && len(stored.Settings.Forward) == 0
-	for _, b := range image.Brokers() {
-		if begins && !b.Forwards() {
-			return protocol.Errorf(protocol.UnsupportedVersion, "Broker %d runs a release that cannot forward. Upgrade all nodes first.", b.ID)
-		}
-	}
-	return nil
 }
 
 // needsSchemaGap reports whether a change creates a link, fails over, or ends it. A planned promotion of some topics counts only

@@ -10,7 +10,6 @@ import (
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
-	"kserver/protocol/operations"
 )
 
 // register handles BrokerRegistration (key 62). The broker epoch is the offset of the registration
@@ -149,12 +148,7 @@ func missingFeatures(image *metadata.MetadataImage, b *metadata.Broker) []string
 	if b.RunsKafka() && !excludesKafka(image) {
 		supported = append(slices.Clip(supported), metadata.FeatureRange{Name: metadata.KServerFeature, Max: metadata.KServerLevel})
 	}
-	missing := image.Unsupported(supported)
-	forwards := func(l metadata.Link) bool { return len(l.Settings.Forward) > 0 && l.State != operations.LinkEnded }
-	if !b.Forwards() && slices.ContainsFunc(image.Links(), forwards) { // it would refuse the producers of its partitions for good
-		missing = append(missing, "the forwarding of a link")
-	}
-	return missing
+	return image.Unsupported(supported)
 }
 
 func excludesKafka(image *metadata.MetadataImage) bool {

@@ -40,8 +40,7 @@ type Report struct {
 	Logins []configs.ScramLogin `json:"logins,omitempty"`
 	// Snapshot is the metadata at Position, in the format of a snapshot file.
 	Snapshot []byte `json:"snapshot,omitempty"`
-	// Redacted replaces Snapshot if secrets were removed. It is a field of its own, because an earlier
-	// release would take the blanks for the secrets.
+	// Redacted replaces Snapshot if secrets were removed.
 	Redacted []byte `json:"redacted_snapshot,omitempty"`
 }
 

@@ -19,8 +19,8 @@ type ForeignCommit struct {
 	// MayBump says that the other cluster has transaction version 2, with which a commit raises the epoch.
 	MayBump   bool  `json:"may_bump,omitempty"`
 	TimeoutMs int32 `json:"timeout_ms"`
-	// Promotion must complete before the commit counts. It is zero if 0.8.0 has sent the commit, which then counts at once.
-	Promotion Promotion `json:"promotion,omitzero"`
+	// Promotion must complete before the commit counts.
+	Promotion Promotion `json:"promotion"`
 }
 
 // Promotion identifies one attempt to promote a link, by the revision that the attempt has given the link.
@@ -43,7 +43,8 @@ func decodePromotion(b []byte) Promotion {
 // foreignCommit is the stored part of a ForeignCommit.
 type foreignCommit struct {
 	producer
-	mayBump   bool
+	mayBump bool
+	// promotion is zero in a record that 0.8.0 has stored. Such a commit counts without one.
 	promotion Promotion
 }
 
@@ -66,7 +67,7 @@ func decodeForeign(b []byte) *foreignCommit {
 // POLICY_VIOLATION from half of Config.MaxIDs on, so that it displaces no local one.
 func (c *Coordinator) StoreForeign(f ForeignCommit, done func(protocol.ErrorCode)) {
 	switch {
-	case !validID(f.ID) || f.ProducerID < 0 || f.Epoch < 0:
+	case !validID(f.ID) || f.ProducerID < 0 || f.Epoch < 0 || f.Promotion == Promotion{}:
 		done(protocol.InvalidRequest)
 		return
 	case c.cfg.Cluster.FeatureLevel() < versionRecords: // the record could not hold it

@@ -28,7 +28,7 @@ import (
 //	add a id=x pid= epoch= on=(t-0) [v= verify] ; v is 3 for a client, 5 for a broker
 //	offsets a id=x pid= epoch= [v=]
 //	end a id=x pid= epoch= commit|abort [v=]
-//	foreign a id=x pid= epoch= [bumps revision=] ; promoted revision= (its promotion has completed)
+//	foreign a id=x pid= epoch= [bumps revision= nolink] ; promoted revision= (its promotion has completed)
 //	list a [states=() pids=() older= pattern= v=] ; describe a ids=(x)
 //	stored id=x pid= epoch= [last= state= next= on=(t-0)] (the log has it; load follows)
 //	markers [hold|CODE] (what leaders answer from now on) ; answer [CODE] (those that are held)
@@ -176,7 +176,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.end(a)
 	case "foreign":
 		commit := txn.ForeignCommit{ID: a.str("id", ""), ProducerID: a.int("pid", -1), Epoch: int16(a.int("epoch", -1)), MayBump: a.has("bumps")}
-		commit.Promotion.Revision = a.int("revision", 0)
+		if !a.has("nolink") {
+			commit.Promotion = txn.Promotion{Link: [16]byte{1}, Revision: a.int("revision", 0)}
+		}
 		s.coordinator.StoreForeign(commit, func(code protocol.ErrorCode) { s.printf("%s: %v", a.name(), code) })
 	case "promoted":
 		s.promoted = a.int("revision", 0)

@@ -39,3 +39,20 @@ func TestRecordWithoutPartitions(t *testing.T) {
 		}
 	}
 }
+
+// Release 0.8.0 has stored the commits of another cluster without their promotion.
+func TestStoredCommitWithoutPromotionCounts(t *testing.T) {
+	stored := newTransaction(1, 60, 0)
+	stored.foreign = &foreignCommit{producer: producer{7, 4}}
+	read, err := readValue(record("x", stored, versionRecords).Value)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if read.foreign.producer != stored.foreign.producer || !read.foreign.counts(neverPromoted{}) {
+		t.Errorf("the commit %+v does not count", read.foreign)
+	}
+}
+
+type neverPromoted struct{ Cluster }
+
+func (neverPromoted) Promoted(Promotion) bool { return false }

@@ -11,7 +11,7 @@ import (
 )
 
 // Removed marks a Version that stays for a Copy, because later snapshots lack its records: the log start has passed them, or the
-// topic has begun to compact more. A broker of 0.8.0 drops such a version.
+// topic has begun to compact more.
 type Removed struct {
 	// Start and End are the offsets for which the version stays; End is exclusive. Its parts may have more.
 	Start int64 `json:"start"`

@@ -88,7 +88,6 @@ func TestContract(t *testing.T) {
 		b := w.start("A")
 		w.store.Remove(ownerKey)
 		w.store.Remove(idKey)
-		w.store.Remove(historyKey)
 		return b
 	})
 }
@@ -101,7 +100,7 @@ func TestNoWritesBeforeTheCheck(t *testing.T) {
 	w.clock.Advance(0)
 	w.expectWrites(b, nil)
 	w.expectCause(b, "")
-	if keys := strings.Join(w.store.Keys(""), " "); b.Generation() != 1 || keys != historyKey+" "+idKey+" "+ownerKey {
+	if keys := strings.Join(w.store.Keys(""), " "); b.Generation() != 1 || keys != idKey+" "+ownerKey {
 		t.Errorf("generation %d, objects: %s", b.Generation(), keys)
 	}
 }

@@ -61,11 +61,6 @@ func WriteOwner(ctx context.Context, s objstore.Store, o Owner, version string) 
 	if err != nil {
 		return "", err
 	}
-	if version == "" {
-		if err := keepHistory(ctx, s); err != nil {
-			return "", err
-		}
-	}
 	return s.Put(ctx, ownerKey, bytes.NewReader(data), int64(len(data)), objstore.Condition{Absent: version == "", Version: version})
 }
 
