@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/version"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -81,7 +82,7 @@ func TestNodeOfAnOldReleaseIsRefused(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
 	defer stopBroker(t, b)
-	for release, old := range map[string]bool{"0.4.0": true, "0.7.0": true, "0.8.0": false, "0.10.0": false, "1.2.3": false, "0.0.0": false} {
+	for release, old := range map[string]bool{"0.4.0": true, "0.8.0": true, "0.9.0": false, "0.10.0": false, "1.2.3": false, "0.0.0": false} {
 		for _, isNode := range []bool{false, true} {
 			req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: protocol.PrivateSoftwareName, ClientSoftwareVersion: release}
 			if isNode {
@@ -94,5 +95,26 @@ func TestNodeOfAnOldReleaseIsRefused(t *testing.T) {
 				t.Errorf("%s, a node: %t: error %d", release, isNode, resp.ErrorCode)
 			}
 		}
+	}
+}
+
+func TestNodeStatesItsRelease(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "epoll", t.TempDir())
+	defer stopBroker(t, b)
+	for software, want := range map[string]string{protocol.PrivateSoftwareName: version.Number, "other": ""} {
+		c, resp := dialRaw(t, b), &kmsg.ApiVersionsResponse{Version: 3}
+		c.send(1, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: "1"})
+		c.receive(1, resp)
+		if got := protocol.ReleaseIn(resp); got != want {
+			t.Errorf("%s is told %q, want %q", software, got, want)
+		}
+	}
+	registered := b.image().Brokers()[0]
+	if registered.Release() != version.Number || registered.RunsOldRelease() || registered.RunsKafka() {
+		t.Errorf("the registration has %v", registered.Features)
+	}
+	if _, ok := registered.Declared("link.forwards"); !ok {
+		t.Error("a controller of 0.9.0 would refuse this broker while a link forwards")
 	}
 }

@@ -22,14 +22,21 @@ type NodeIdentity struct {
 }
 
 // ErrOldNode is why a node neither accepts nor opens a connection to a kserver node from before the last release.
-var ErrOldNode = errors.New("the other node runs a release before 0.8.0: " +
-	"upgrade all nodes to 0.8.0 first, or stop them all before you upgrade any")
+var ErrOldNode = errors.New("the other node runs a release before 0.9.0: " +
+	"upgrade all nodes to 0.9.0 first, or stop them all before you upgrade any")
 
-// IsOldRelease reports whether ErrOldNode applies to the ClientSoftwareVersion of a node.
+// IsOldRelease reports whether ErrOldNode applies to the release that a node states: the ClientSoftwareVersion of its ApiVersions
+// request, or ReleaseIn its response.
 func IsOldRelease(version string) bool {
 	var minor int
 	_, err := fmt.Sscanf(version, "0.%d.", &minor)
-	return err == nil && minor > 0 && minor < 8 // 0.0.0 is a build that is no release
+	return err == nil && minor > 0 && minor < 9 // 0.0.0 is a build that is no release
+}
+
+// ReleaseIn returns the release that a node states in its response. It is "" for Kafka, and for 0.9.0 and earlier.
+func ReleaseIn(resp *kmsg.ApiVersionsResponse) string {
+	release, _ := Tag(&resp.UnknownTags, TagRelease)
+	return string(release)
 }
 
 // tagNodeIdentity is far above the tags that Kafka assigns, which count from 0.

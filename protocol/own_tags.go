@@ -60,6 +60,8 @@ const (
 	// Generation of the sender's log.
 	TagGeneration = 10_020
 	// 10_021 is not free: 0.9.0 sends it in a DescribeLogs request.
+	// TagRelease is in an ApiVersions response to kserver's own nodes and clients: the node's release, such as "0.10.0".
+	TagRelease = 10_022
 	// TagLease is in a BrokerHeartbeat response: the duration of the broker's lease (metadata.Lease).
 	TagLease = 10_030
 	// TagHandovers is in a BrokerHeartbeat response, with the partitions that the broker must drain (metadata.Handover),

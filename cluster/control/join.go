@@ -69,6 +69,9 @@ func (p *Plane) register() {
 		p.startDedicated()
 		return
 	}
+	if p.Quorum.raft == nil {
+		p.cfg.checkRelease(p.loader.Latest, p.Quorum.activeController)
+	}
 	m, err := p.newMember()
 	if err != nil {
 		p.cfg.Fail(err)

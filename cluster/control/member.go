@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/control/membership"
 	"kserver/cluster/metadata"
+	"kserver/internal/version"
 )
 
 // newMember checks the log directories against the metadata and creates the Member that registers
@@ -176,9 +177,8 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 
 // declaredSettings returns what a broker tells the controller about its settings.
 func declaredSettings(b *configs.Broker, sealingKey *[32]byte) []metadata.FeatureRange {
-	declared := slices.Concat(declaredReplication(b), metadata.DeclareCapabilities(),
+	declared := slices.Concat(declaredReplication(b), metadata.DeclareRelease(version.Number),
 		metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
-	declared = append(declared, metadata.DeclareForwarding())
 	if b.Offsets.KeepsUsable {
 		declared = append(declared, metadata.DeclareKeepsOffsets())
 	}

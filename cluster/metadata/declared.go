@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"kserver/protocol"
 )
 
 // A broker declares in its registration the configs that the controller needs to know. Each config is
@@ -38,8 +40,10 @@ const (
 	inDoubtKey = "in.doubt"
 	// reportsLossesKey is declared as 1 by the controller, for a broker whose disks are known to be from its last run.
 	reportsLossesKey = "reports.losses"
-	// forwardsKey is declared as 1 by all releases after 0.8.0.
+	// forwardsKey is declared as 1 by 0.9.0, which states no release. Its nodes let a link forward only if all brokers declare it.
 	forwardsKey = "link.forwards"
+	// releasePrefix is followed by the broker's release.
+	releasePrefix = "release="
 	// defaultPrefix is followed by KEY=VALUE, because these values do not fit into a range.
 	defaultPrefix = "default."
 )
@@ -63,22 +67,28 @@ func (b *Broker) DeclaredMinISR() int {
 	return 1
 }
 
-// DeclareCapabilities returns the flags without which a node of 0.8.0 takes this broker for Kafka, and so does without leases, handovers
-// and comparisons of logs. This release asks RunsKafka instead, so the next one need not send them.
-func DeclareCapabilities() []FeatureRange {
-	return []FeatureRange{
-		Declare("reports.log.ends", 2), Declare("drains", 1), Declare("takes.unsynced", 1), Declare("sends.time", 1),
-		Declare("knows.cuts", 1), Declare("move.rates", 1), Declare("write.caching", 1), Declare(LeaderRacksKey, 1),
-	}
+// DeclareRelease returns the feature ranges that state a broker's release. What follows from the release needs no flag of its own.
+func DeclareRelease(release string) []FeatureRange {
+	return []FeatureRange{Declare(releasePrefix+release, 1), Declare(forwardsKey, 1)}
 }
 
-// DeclareForwarding returns the feature range that declares that the broker obeys operations.LinkSettings.Forward.
-func DeclareForwarding() FeatureRange { return Declare(forwardsKey, 1) }
+// Release returns the release that the broker has stated, or "" if it runs Kafka, or 0.9.0 or earlier.
+func (b *Broker) Release() string {
+	for _, f := range b.Features {
+		if release, ok := strings.CutPrefix(f.Name, declaredPrefix+releasePrefix); ok {
+			return release
+		}
+	}
+	return ""
+}
 
-// Forwards reports whether the broker has declared that.
-func (b *Broker) Forwards() bool {
-	_, ok := b.Declared(forwardsKey)
-	return ok
+// RunsOldRelease reports whether protocol.ErrOldNode applies to the release with which the broker has registered.
+func (b *Broker) RunsOldRelease() bool {
+	if release := b.Release(); release != "" {
+		return protocol.IsOldRelease(release)
+	}
+	_, forwards := b.Declared(forwardsKey)
+	return !forwards && !b.RunsKafka()
 }
 
 // DeclareHeartbeat returns the feature range that declares broker.heartbeat.interval.ms.

@@ -97,7 +97,7 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn) (versions, error) {
 		if err := l.checkIdentity(other); err != nil {
 			return nil, err
 		}
-		if known[int16(kmsg.DescribeConfigs)].Min > 0 { // a response names no release, but 0.8.0 is the first to serve version 0
+		if protocol.IsOldRelease(protocol.ReleaseIn(resp)) {
 			return nil, protocol.ErrOldNode
 		}
 		if other.SASL != (l.client != nil) {

@@ -31,8 +31,8 @@ type resident struct {
 	cluster string
 	code    protocol.ErrorCode
 	beats   atomic.Int32
-	// oldestConfigs is the first version of DescribeConfigs that it serves.
-	oldestConfigs int16
+	// release is the release that it states, if any.
+	release string
 }
 
 func (n *resident) answer(req kmsg.Request) kmsg.Response {
@@ -44,10 +44,13 @@ func (n *resident) answer(req kmsg.Request) kmsg.Response {
 		newest := map[string]int16{introduces: 5, expects: 5, describes: 4}[n.kind]
 		resp := protocol.ApiVersionsResponse(req.Version, []protocol.VersionRange{
 			{Key: protocol.KeyApiVersions, Max: newest}, {Key: int16(kmsg.Heartbeat), Max: 4},
-			{Key: int16(kmsg.DescribeCluster), Max: 2}, {Key: int16(kmsg.DescribeConfigs), Min: n.oldestConfigs, Max: 4},
+			{Key: int16(kmsg.DescribeCluster), Max: 2}, {Key: int16(kmsg.DescribeConfigs), Max: 4},
 		}, protocol.Features{})
 		if n.kind == introduces {
 			protocol.NodeIdentity{NodeID: n.id, ClusterID: n.cluster}.AddTo(&resp.UnknownTags)
+		}
+		if n.release != "" {
+			resp.UnknownTags.Set(protocol.TagRelease, []byte(n.release))
 		}
 		return resp
 	case *kmsg.DescribeClusterRequest:
@@ -149,12 +152,12 @@ func TestWrongNodeIsDropped(t *testing.T) {
 	}
 }
 
-// Kafka 4 and the releases before 0.8.0 both lack version 0 of DescribeConfigs.
+// A node of 0.9.0 states no release.
 func TestOldReleaseIsNotCalled(t *testing.T) {
-	for kind, want := range map[string]error{introduces: protocol.ErrOldNode, expects: nil, describes: nil} {
+	for release, want := range map[string]error{"0.8.0": protocol.ErrOldNode, "": nil, "0.10.0": nil, "1.0.0": nil} {
 		synctest.Test(t, func(t *testing.T) {
-			if err := newCaller(t, "ours", &resident{kind: kind, id: 1, cluster: "ours", oldestConfigs: 1}).call(); !errors.Is(err, want) {
-				t.Errorf("%s: %v, want %v", kind, err, want)
+			if err := newCaller(t, "ours", &resident{kind: introduces, id: 1, cluster: "ours", release: release}).call(); !errors.Is(err, want) {
+				t.Errorf("%q: %v, want %v", release, err, want)
 			}
 		})
 	}

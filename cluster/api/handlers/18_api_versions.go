@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/version"
 	"kserver/protocol"
 )
 
@@ -15,7 +16,8 @@ import (
 // Forwarded APIs are limited to the versions of an older active controller. An
 // unsupported version gets a version 0 response with UNSUPPORTED_VERSION and this API's own range,
 // without its body being read; the client then retries (KIP-511). Another kserver node gets a
-// protocol.NodeIdentity in return for its own, unless its release is too old. Only kserver's own clients are told the private APIs.
+// protocol.NodeIdentity in return for its own, unless its release is too old. Only kserver's own clients are told the private APIs
+// and the release.
 // v3 flexible, client software, features (KIP-584) · v4 includes features whose minimum is 0 · v5
 // expected cluster and node (KIP-1242). Unlike Kafka, kserver also checks them before SASL
 // authentication and on controller listeners.
@@ -45,6 +47,9 @@ func handle18APIVersions(b *Broker, r *Request) {
 	r.Client.SoftwareVersion = strings.Clone(req.ClientSoftwareVersion)
 	private := req.ClientSoftwareName == protocol.PrivateSoftwareName
 	resp := protocol.ApiVersionsResponse(r.Version, b.advertised(r.Client.From, private), b.features())
+	if private {
+		resp.UnknownTags.Set(protocol.TagRelease, []byte(version.Number))
+	}
 	if private && b.Logins != nil && len(b.Logins.Report().Outages) > 0 {
 		resp.UnknownTags.Set(protocol.TagLoginOutage, []byte{})
 	}
