@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/security/waystest"
+	"kserver/internal/checks/waystest"
 )
 
 // No way into the chart's cluster serves a client without a credential, or a user without ACLs.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/security/waystest"
+	"kserver/internal/checks/waystest"
 )
 
 // optionalServices switches on what the checklist leaves to its reader.

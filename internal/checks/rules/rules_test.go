@@ -102,6 +102,9 @@ func packages(t *testing.T, tags, pattern string) []pkg {
 
 // row returns the index of a package's rule in allowed, or -1.
 func row(name string) int {
+	if own := slices.IndexFunc(allowed, func(r rule) bool { return r.pattern == name }); own >= 0 {
+		return own
+	}
 	return slices.IndexFunc(allowed, func(r rule) bool { return matches(r.pattern, name) })
 }
 

@@ -6,7 +6,7 @@ type rule struct {
 	imports []string
 }
 
-// allowed lists which of our packages each package may import. The first row that matches a package applies.
+// allowed lists which of our packages each package may import. A package's own row applies, or else the first that matches.
 //
 // The rows are ordered from the bottom of the architecture to the top, and no package may import one from a later
 // row, even if a pattern matches it. A commit that loosens a row must give the reason.
@@ -264,7 +264,6 @@ var allowed = []rule{
 		"client", "client/command", "client/records/...", "client/recordtext", "client/schemas", "protocol/operations", "web",
 		"schema", "schema/catalog", "security/acl", "web/registry",
 	}},
-	{"security/waystest", []string{"client", "protocol", "protocol/operations"}},
 
 	// Programs.
 	{"cmd/kserver/internal/installed", nil},
@@ -303,6 +302,9 @@ var allowed = []rule{
 	{"cmd/kbench/...", []string{"client", "client/command", "client/connflags", "cmd/kbench/..."}},
 	{"bench/hostile/odd", []string{"protocol/..."}},
 	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testkit", "internal/testkit/testport"}},
+
+	// What the end-to-end tests share.
+	{"internal/checks/waystest", []string{"client", "protocol", "protocol/operations"}},
 }
 
 // shared are the leaves that every package in a later row may import.
@@ -315,7 +317,7 @@ var shared = []string{
 }
 
 // clients are the packages that may use clientLibraries outside tests.
-var clients = []string{"client/...", "web/...", "cmd/kserver/internal/...", "cmd/kbench/...", "bench/...", "security/waystest"}
+var clients = []string{"client/...", "web/...", "cmd/kserver/internal/...", "cmd/kbench/...", "bench/...", "internal/checks/waystest"}
 
 // clientLibraries are the packages of the Kafka client library that talk to a broker.
 var clientLibraries = []string{
