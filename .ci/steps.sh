@@ -515,6 +515,13 @@ step_hostile() {
 	done
 }
 
+# Minutes of mixed load: every record is correct, and memory, descriptors, goroutines and disk usage do not grow. Resident memory takes
+# the warm-up to level off. Latency is not checked, because other lanes share the machine.
+step_soak() {
+	need_binary
+	go run ./bench/soak --binary "$work/kserver" --warm-up 2m --duration "${SOAK_TIME:-2m}" --report 10s --max-p99-ratio 0 --dir "$work"
+}
+
 # A server with the second io_uring back-end responds like the usual one.
 step_giouring-rest() {
 	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
