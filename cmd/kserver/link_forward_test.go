@@ -25,7 +25,6 @@ import (
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/testport"
 	"kserver/protocol"
-	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 )
 
