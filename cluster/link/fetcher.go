@@ -51,10 +51,10 @@ type fetcher struct {
 	feeds    []*feed
 	byKey    map[responseKey]*feed
 
-	session session
-	buffer  peer.Buffer
-	size    int
-	turn    throttle.Turn
+	session     session
+	buffer      peer.Buffer
+	size        int
+	reservation throttle.Reservation
 	// fruitless spaces out the fetches that bring nothing. A faulty source must not keep a core busy.
 	fruitless clock.Backoff
 }
@@ -89,13 +89,13 @@ func (f *fetcher) run(t *serial.Task) {
 			f.fetch(t)
 		}
 		f.release()
-		f.awaitTurn(t)
+		f.awaitRate(t)
 	}
 }
 
-// awaitTurn waits for as long as the link's rate demands.
-func (f *fetcher) awaitTurn(t *serial.Task) {
-	for wait := f.l.rate.Until(f.turn, f.l.m.now()); wait > 0; wait = f.l.rate.Until(f.turn, f.l.m.now()) {
+// awaitRate waits for as long as the link's rate demands.
+func (f *fetcher) awaitRate(t *serial.Task) {
+	for wait := f.l.rate.Until(f.reservation, f.l.m.now()); wait > 0; wait = f.l.rate.Until(f.reservation, f.l.m.now()) {
 		t.Sleep(min(wait, time.Second))
 	}
 }
@@ -195,7 +195,7 @@ func (f *fetcher) fetch(t *serial.Task) {
 			moved = moved || e.received
 		}
 	}
-	if f.turn = f.l.spend(bytes); took+pause >= slowFetch {
+	if f.reservation = f.l.spend(bytes); took+pause >= slowFetch {
 		f.size = max(f.size/2, minFetchBytes)
 	} else if bytes >= size/2 {
 		f.size = min(2*f.size, MaxFetchBytes)

@@ -27,15 +27,15 @@ const (
 // link is this broker's part of one link.
 type link struct {
 	metadata.Link
-	m        *Manager
-	logger   *slog.Logger
-	warned   loglimit.Limiter[string]
-	tasks    serial.Tasks
-	selects  selection
-	ever     selection // has only metadata.Link.Forwarded
-	source   *source
-	rate     throttle.Throttle
-	readTurn throttle.Turn // of ReadLinkSource
+	m               *Manager
+	logger          *slog.Logger
+	warned          loglimit.Limiter[string]
+	tasks           serial.Tasks
+	selects         selection
+	ever            selection // has only metadata.Link.Forwarded
+	source          *source
+	rate            throttle.Throttle
+	readReservation throttle.Reservation // of ReadLinkSource
 
 	// Lists are replaced and never changed, so a task can keep one while it waits.
 	mirrors  []*mirror    // by name, including the promoted ones
@@ -244,8 +244,8 @@ func (l *link) fail(p *partition, err error) {
 	p.problem = err
 }
 
-// spend counts bytes that were read from the source, and returns the turn of the reader's next request.
-func (l *link) spend(bytes int) throttle.Turn {
+// spend counts bytes that were read from the source, and returns the reservation of the reader's next request.
+func (l *link) spend(bytes int) throttle.Reservation {
 	l.bytes.Add(int64(bytes))
 	return l.rate.Reserve(bytes, l.m.now())
 }

@@ -35,7 +35,7 @@ func (m *Manager) Read(req *operations.ReadLinkSource, done func(*operations.Sou
 }
 
 func (l *link) read(t *serial.Task, m *mirror, req *operations.ReadLinkSource) (*operations.SourceRecords, error) {
-	if wait := l.rate.Until(l.readTurn, l.m.now()); wait > 0 {
+	if wait := l.rate.Until(l.readReservation, l.m.now()); wait > 0 {
 		return &operations.SourceRecords{WaitMs: wait.Milliseconds() + 1}, nil
 	}
 	s := l.source
@@ -71,6 +71,6 @@ func (l *link) read(t *serial.Task, m *mirror, req *operations.ReadLinkSource) (
 		return nil, cmp.Or(refusal(resp.ErrorCode, "Read on the topic"), errOmitted)
 	}
 	data := &resp.Topics[0].Partitions[0]
-	records.End, records.Batches, l.readTurn = max(end, data.HighWatermark), data.RecordBatches, l.spend(len(data.RecordBatches))
+	records.End, records.Batches, l.readReservation = max(end, data.HighWatermark), data.RecordBatches, l.spend(len(data.RecordBatches))
 	return records, refusal(data.ErrorCode, "Read on the topic")
 }

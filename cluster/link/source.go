@@ -42,7 +42,7 @@ type source struct {
 	renewal clock.Backoff
 
 	brokers   map[int32]peer.Node
-	turn      int // rotates the broker that is asked for anything, because one may be cut off from its cluster
+	rotation  int // rotates the broker that is asked for anything, because one may be cut off from its cluster
 	throttled map[channel]time.Time
 	silent    map[int32]*silence
 }
@@ -110,13 +110,13 @@ func askAny[R kmsg.Response](t *serial.Task, s *source, class string, request fu
 	if err := s.connect(); err != nil {
 		return resp, err
 	}
-	s.turn++
+	s.rotation++
 	var candidates []int32
 	for i, ids := 0, s.brokerIDs(); i < min(2, len(ids)); i++ {
-		candidates = append(candidates, ids[(s.turn+i)%len(ids)])
+		candidates = append(candidates, ids[(s.rotation+i)%len(ids)])
 	}
 	for i := range s.conn.Bootstrap {
-		candidates = append(candidates, ^int32((s.turn+i)%len(s.conn.Bootstrap)))
+		candidates = append(candidates, ^int32((s.rotation+i)%len(s.conn.Bootstrap)))
 	}
 	for _, id := range candidates {
 		if resp, err = ask[R](t, s, channel{id, class}, request()); err == nil || errors.Is(err, peer.ErrUnsupported) {

@@ -50,10 +50,10 @@ type task struct {
 	share   *share
 	rescues []*rescue
 
-	// Only steps use these. turn is the next upload's place in the queue for the quota, if it has one. sent counts
+	// Only steps use these. reservation is the next upload's place in the queue for the quota, if it has one. sent counts
 	// the bytes of all uploads.
-	turn *throttle.Turn
-	sent int64
+	reservation *throttle.Reservation
+	sent        int64
 }
 
 func (m *Manager) newTask(p *partition, r *replica.Partition, s Settings) *task {
@@ -218,30 +218,30 @@ func (t *task) raiseStart(offset int64) error {
 // takeTurn returns the time until an upload of the given size may begin, or 0 if it must begin now. An upload waits
 // for its own bytes and for those of all uploads that asked earlier, so that partitions share the quota in turn.
 func (t *task) takeTurn(bytes int) time.Duration {
-	if t.turn == nil {
-		t.turn = new(t.m.quota.Reserve(bytes, t.now()))
+	if t.reservation == nil {
+		t.reservation = new(t.m.quota.Reserve(bytes, t.now()))
 	}
 	wait := t.quotaWait()
 	if wait == 0 {
-		t.turn = nil
+		t.reservation = nil
 	}
 	return wait
 }
 
 // cancelTurn leaves the quota of an abandoned upload to the others.
 func (t *task) cancelTurn() {
-	if t.turn != nil {
-		t.m.quota.Cancel(*t.turn, t.now())
-		t.turn = nil
+	if t.reservation != nil {
+		t.m.quota.Cancel(*t.reservation, t.now())
+		t.reservation = nil
 	}
 }
 
-// quotaWait returns the time until the turn that the task waits for, or 0.
+// quotaWait returns the time until the reservation that the task waits for, or 0.
 func (t *task) quotaWait() time.Duration {
-	if t.turn == nil {
+	if t.reservation == nil {
 		return 0
 	}
-	return t.m.quota.Until(*t.turn, t.now())
+	return t.m.quota.Until(*t.reservation, t.now())
 }
 
 // report counts and logs the error of an operation, if there is one, and returns it.

@@ -35,7 +35,7 @@ func (l *leader) upload() (time.Duration, error) {
 	if s := l.uploads.unnamed; s != nil && s.Base == from {
 		return 0, l.appendSegment(*s)
 	}
-	if l.uploads.unnamed = nil; from != l.uploads.from { // a turn may be left for records that were deleted
+	if l.uploads.unnamed = nil; from != l.uploads.from { // a reservation may be left for records that were deleted
 		l.uploads.from = from
 		l.cancelTurn()
 	}
@@ -109,10 +109,10 @@ func (l *leader) uploadShare(share *share, from int64) (time.Duration, error) {
 		l.logger().Warn("recovery points upload records before remote.copy.lag.ms or remote.copy.lag.bytes is reached: " +
 			"to upload later, raise remote.log.backup.interval.ms and remote.log.upload.max.delay.ms")
 	}
-	if share.inherited && l.turn == nil && l.m.quota.Pause(l.now()) == 0 {
+	if share.inherited && l.reservation == nil && l.m.quota.Pause(l.now()) == 0 {
 		// The next leader would begin the wait again, so this upload comes first, and later ones wait for its bytes.
 		l.m.quota.Reserve(sealed.Range.Len(), l.now())
-		l.turn = new(throttle.Turn)
+		l.reservation = new(throttle.Reservation)
 	}
 	return l.uploadSealed(from, sealed)
 }

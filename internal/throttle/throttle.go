@@ -57,8 +57,8 @@ func (t *Throttle) Record(bytes int, now time.Time) {
 	}
 }
 
-// Turn is the time at which one user of a Throttle may transfer again. The zero Turn is due.
-type Turn struct {
+// Reservation is the time at which one user of a Throttle may transfer again. The zero Reservation is due.
+type Reservation struct {
 	of    *Throttle
 	at    time.Time
 	pause time.Duration // its own part of the wait
@@ -67,7 +67,7 @@ type Turn struct {
 
 // Reserve is Record without a longest pause, so that the rate holds however many users share it. The user
 // must wait until Until returns 0 for the result.
-func (t *Throttle) Reserve(bytes int, now time.Time) Turn {
+func (t *Throttle) Reserve(bytes int, now time.Time) Reservation {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.until.Before(now) {
@@ -75,27 +75,27 @@ func (t *Throttle) Reserve(bytes int, now time.Time) Turn {
 	}
 	pause := time.Duration(min(float64(bytes)/max(1, t.rate), time.Hour.Seconds()) * float64(time.Second))
 	t.until = t.until.Add(pause)
-	return Turn{t, t.until, pause, t.rates}
+	return Reservation{t, t.until, pause, t.rates}
 }
 
-// Cancel returns a turn whose transfer will not happen, as far as its pause has not passed.
-func (t *Throttle) Cancel(turn Turn, now time.Time) {
+// Cancel returns a reservation whose transfer will not happen, as far as its pause has not passed.
+func (t *Throttle) Cancel(reservation Reservation, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if turn.of == t && turn.rates == t.rates {
-		t.until = t.until.Add(-min(turn.pause, max(0, turn.at.Sub(now))))
+	if reservation.of == t && reservation.rates == t.rates {
+		t.until = t.until.Add(-min(reservation.pause, max(0, reservation.at.Sub(now))))
 	}
 }
 
-// Until returns how long to wait for a turn before asking again, or 0. A new rate makes all turns due, and
-// so is the turn of another Throttle.
-func (t *Throttle) Until(turn Turn, now time.Time) time.Duration {
+// Until returns how long to wait for a reservation before asking again, or 0. A new rate makes all reservations due, and
+// so is the reservation of another Throttle.
+func (t *Throttle) Until(reservation Reservation, now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if turn.of != t || turn.rates != t.rates {
+	if reservation.of != t || reservation.rates != t.rates {
 		return 0
 	}
-	return min(max(0, turn.at.Sub(now)), maxPause)
+	return min(max(0, reservation.at.Sub(now)), maxPause)
 }
 
 // Pause returns how long to wait before the next transfer, or 0.

@@ -236,8 +236,8 @@ func (c *Catalog) imported(n *candidate, r Request) (*entry, error) {
 	return e, nil
 }
 
-// isOpaque reports whether a candidate that does not parse may be a schema for another registry. An import keeps it, as a
-// takeover does: clients with another parser need it for their records.
+// isOpaque reports whether a candidate that does not parse may be a schema for another registry. An import keeps it, as an
+// adoption does: clients with another parser need it for their records.
 func (c *Catalog) isOpaque(n *candidate) bool {
 	if _, err := c.dependencies(n.subject, n.content); err != nil || n.parsed != nil {
 		return false

@@ -26,7 +26,7 @@ var errMirrored = &catalog.Error{Code: catalog.NotPermitted, Message: "The regis
 // writer lets one change of this node write at a time, in the order of arrival.
 type writer struct {
 	waiting atomic.Int64  // bytes
-	turn    chan struct{} // has a value while a change writes; that change owns pace
+	writing chan struct{} // has a value while a change writes; that change owns pace
 	pace    pace
 }
 
@@ -119,8 +119,8 @@ func (s *Store) inTurn(ctx context.Context, bytes int64, plan planner) error {
 		return ErrBusy
 	}
 	select {
-	case w.turn <- struct{}{}:
-		defer func() { <-w.turn }()
+	case w.writing <- struct{}{}:
+		defer func() { <-w.writing }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -218,7 +218,7 @@ func (f *follower) publish() {
 	}
 }
 
-// warnOfUnsupported names what a takeover could not carry over: after the load, and whenever there is more of it.
+// warnOfUnsupported names what an adoption could not carry over: after the load, and whenever there is more of it.
 func (f *follower) warnOfUnsupported() {
 	before := f.unsupported
 	if f.unsupported = f.catalog.UnsupportedCount(); f.unsupported <= before {

@@ -99,7 +99,7 @@ func New(config Config) *Store {
 		config.Constraints = func() Constraints { return Constraints{} }
 	}
 	s := &Store{
-		config: config, wake: make(chan struct{}, 1), writer: writer{turn: make(chan struct{}, 1)}, parser: make(chan struct{}, 1),
+		config: config, wake: make(chan struct{}, 1), writer: writer{writing: make(chan struct{}, 1)}, parser: make(chan struct{}, 1),
 	}
 	s.used.Store(new(usedIDs))
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -232,7 +232,7 @@ func (f *fetcher) failed(part *partition, err error) {
 	f.backOff(part, logFailureBackoff)
 }
 
-// backOff leaves a partition out of the fetches for the duration d, and until its turn if it is arriving.
+// backOff leaves a partition out of the fetches for the duration d, and until its reservation is due if it is arriving.
 func (f *fetcher) backOff(part *partition, d time.Duration) {
 	part.state = backingOff
 	f.forget(part)

@@ -43,7 +43,7 @@ type partition struct {
 	inSession    bool
 	backlog      backlog
 	size         fetchSize
-	turn         throttle.Turn // for the next fetch of an arriving replica
+	reservation  throttle.Reservation // for the next fetch of an arriving replica
 	// hasRoom is set after a full disk has refused records, and reports whether they would fit now.
 	hasRoom func() bool
 }
@@ -205,9 +205,9 @@ func (part *partition) followOffsets(data *kmsg.FetchResponseTopicPartition) err
 // this session after a newer offset from the other.
 func (f *fetcher) scheduleNext(part *partition, pause time.Duration, behind bool) (*fetcher, *partition) {
 	if behind != f.isCatchUp && f.inFlight == 0 {
-		turn := part.turn
+		reservation := part.reservation
 		f, part = f.pair, f.pair.add(part.replica, part.epoch)
-		part.turn = turn
+		part.reservation = reservation
 	}
 	switch {
 	case pause > 0:

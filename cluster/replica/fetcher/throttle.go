@@ -18,9 +18,9 @@ func (f *fetcher) pauseAfter(part *partition, bytes int, end, highWatermark int6
 	case role.Arriving:
 		now, share := f.cfg.Clock.Now(), part.backlog.share(part.next, end, highWatermark)
 		limit := part.replica.MoveThrottle()
-		turn := limit.Reserve(int(share*float64(bytes)), now)
-		if due := limit.Until(turn, now); due > shortestPause && share > 0 && end < highWatermark {
-			pause, part.turn = due-shortestPause/2, turn
+		reservation := limit.Reserve(int(share*float64(bytes)), now)
+		if due := limit.Until(reservation, now); due > shortestPause && share > 0 && end < highWatermark {
+			pause, part.reservation = due-shortestPause/2, reservation
 		}
 	}
 	if end >= highWatermark {
@@ -31,7 +31,7 @@ func (f *fetcher) pauseAfter(part *partition, bytes int, end, highWatermark int6
 
 // pauseLeft returns how much longer an arriving replica must pause, when its last pause has ended.
 func (f *fetcher) pauseLeft(part *partition) time.Duration {
-	if due := part.replica.MoveThrottle().Until(part.turn, f.cfg.Clock.Now()); due > shortestPause && part.replica.Role().Arriving {
+	if due := part.replica.MoveThrottle().Until(part.reservation, f.cfg.Clock.Now()); due > shortestPause && part.replica.Role().Arriving {
 		return due - shortestPause/2
 	}
 	return 0

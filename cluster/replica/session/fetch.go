@@ -253,8 +253,8 @@ func (x *Fetch) Finish(results []replica.FetchResult, parts []*replica.Partition
 			x.included = append(x.included, i)
 		}
 		if r.Range != nil { // move it to the end of the read order, for fairness
-			s.lastTurn++
-			p.turn = s.lastTurn
+			s.lastRank++
+			p.rank = s.lastRank
 		}
 		if isQuiet(r) {
 			p.listed = false

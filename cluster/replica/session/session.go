@@ -66,7 +66,7 @@ type Session struct {
 	parts     map[Key]*sessionPartition
 	toRead    []*sessionPartition // the partitions to read: those that are not quiet
 	peak      int                 // the largest size that parts has reached
-	lastTurn  int64
+	lastRank  int64
 	waiting   Waiter // the waiting fetch, or nil
 	closed    bool
 
@@ -90,7 +90,7 @@ type sessionPartition struct {
 	session        *Session
 	highWatermark  int64 // as last sent; -1 if never sent, or after an error
 	logStartOffset int64
-	turn           int64 // position in the read order; lower is read first
+	rank           int64 // position in the read order; lower is read first
 	listed         bool  // listed in Session.toRead
 	gone           bool  // removed from the session
 	counted        int64 // bytes already reported to the waiting fetch
@@ -122,8 +122,8 @@ func newSession(id int32, usesTopicID bool, reads replica.Isolation, parts []Par
 func (s *Session) put(p *Partition) {
 	k := s.parts[p.Key]
 	if k == nil {
-		s.lastTurn++
-		k = &sessionPartition{Partition: *p, session: s, highWatermark: -1, logStartOffset: -1, turn: s.lastTurn}
+		s.lastRank++
+		k = &sessionPartition{Partition: *p, session: s, highWatermark: -1, logStartOffset: -1, rank: s.lastRank}
 		k.state = k
 		s.parts[k.Key] = k
 		s.peak = max(s.peak, len(s.parts))
@@ -177,7 +177,7 @@ func (s *Session) remove(k Key) *sessionWatch {
 // list appends copies of the partitions that are not quiet, in the session's order.
 // Called with mu, or before the session is shared.
 func (s *Session) list(out []Partition) []Partition {
-	slices.SortFunc(s.toRead, func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) })
+	slices.SortFunc(s.toRead, func(a, b *sessionPartition) int { return cmp.Compare(a.rank, b.rank) })
 	for _, p := range s.toRead {
 		out = append(out, p.Partition)
 	}

@@ -110,7 +110,7 @@ func (s *Service) rewind(r *replica.Restoration) metadata.Rewind {
 	return s.cfg.LatestImage().Rewind(metadata.PartitionID{TopicID: r.TopicID(), Index: r.TopicPartition().Partition})
 }
 
-// fence calls takeOver if the copies have changed in memory, or if another broker may have records to add. A rehearsal leaves
+// fence calls claim if the copies have changed in memory, or if another broker may have records to add. A rehearsal leaves
 // the bucket to its owner.
 func (s *Service) fence(r *replica.Restoration, c *copies, changed bool) error {
 	image := s.cfg.LatestImage()
@@ -118,7 +118,7 @@ func (s *Service) fence(r *replica.Restoration, c *copies, changed bool) error {
 	if image.Rehearsal() || !changed && c.newest == nil && !contested {
 		return nil
 	}
-	return s.takeOver(r, c)
+	return s.claim(r, c)
 }
 
 // finish lets a partition serve. If it is _schemas and has lost records, it first reserves their ids. The reservation is

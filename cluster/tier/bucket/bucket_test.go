@@ -176,7 +176,7 @@ func TestClaimIsLost(t *testing.T) {
 	w.expectWrites(w.start("A"), ErrOtherOwner)
 }
 
-func (w *world) takeOver(cluster string) {
+func (w *world) claimBucket(cluster string) {
 	old, version, err := ReadOwner(w.Context(), w.store)
 	if err == nil {
 		_, err = WriteOwner(w.Context(), w.store, Owner{Cluster: cluster, Generation: old.Generation + 1}, version)
@@ -190,7 +190,7 @@ func TestRestoreStopsTheOldCluster(t *testing.T) {
 	for _, successor := range []string{"B", "A"} {
 		w := newWorld(t)
 		old := w.start("A")
-		w.takeOver(successor)
+		w.claimBucket(successor)
 		restored := w.start(successor)
 		w.clock.Advance(HeartbeatInterval)
 		w.expectWrites(old, ErrOtherOwner)

@@ -24,10 +24,10 @@ type pool struct {
 	// for, and all that is read ahead.
 	values, wanted, ahead []*entry
 	// overflow holds the waiters whose load did not fit in its queue.
-	overflow waiters
-	turn     throttle.Turn // when the quota allows the next download
-	fullAt   time.Time     // since when wanted[0] has had no room; zero if it has
-	timed    bool          // a timer will call dispatch
+	overflow    waiters
+	reservation throttle.Reservation // when the quota allows the next download
+	fullAt      time.Time            // since when wanted[0] has had no room; zero if it has
+	timed       bool                 // a timer will call dispatch
 }
 
 // queueOfWanted returns the queue for an entry that a reader waits for.
@@ -119,7 +119,7 @@ func (c *Cache) next() *entry {
 	}
 	for len(p.wanted) > 0 || len(p.ahead) > 0 && (p.running+1 < c.cfg.Threads || c.cfg.Threads == 1) {
 		now := c.cfg.Clock.Now()
-		if pause := c.quota.Until(p.turn, now); pause > 0 {
+		if pause := c.quota.Until(p.reservation, now); pause > 0 {
 			if c.dispatchAfter(pause) {
 				c.Metrics.Throttled.Add(1)
 			}
@@ -134,7 +134,7 @@ func (c *Cache) next() *entry {
 			return shift(queue)
 		}
 		if c.reserve(e, now) {
-			p.turn, p.fullAt = c.quota.Reserve(int(e.chunk.Size), now), time.Time{}
+			p.reservation, p.fullAt = c.quota.Reserve(int(e.chunk.Size), now), time.Time{}
 			return shift(queue)
 		}
 		if queue == &p.ahead {

@@ -58,7 +58,7 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 		return nil, err
 	}
 	if !r.Rehearse {
-		if err := r.takeOver(ctx, p.target); err != nil {
+		if err := r.claimBucket(ctx, p.target); err != nil {
 			return nil, err
 		}
 		if p, err = r.plan(ctx, without); err != nil { // only now is the bucket final
@@ -322,9 +322,9 @@ func checkNew(stored, existing map[string]metadata.UUID) error {
 	return nil
 }
 
-// takeOver makes a cluster the owner of the bucket, once the old owner has been silent for long enough.
+// claimBucket makes a cluster the owner of the bucket, once the old owner has been silent for long enough.
 // The nodes of the old cluster write no more if they ever return.
-func (r *Restorer) takeOver(ctx context.Context, target *target) error {
+func (r *Restorer) claimBucket(ctx context.Context, target *target) error {
 	identity := target.Identity
 	old, version, err := bucket.ReadOwner(ctx, r.Store)
 	switch {

@@ -39,7 +39,7 @@ func TestTakeOver(t *testing.T) {
 					time.AfterFunc(2*bucket.HeartbeatInterval, beat)
 				}
 				r := &Restorer{Store: store, Progress: func(string) {}}
-				err := r.takeOver(ctx, newCluster)
+				err := r.claimBucket(ctx, newCluster)
 				owner, _, _ := bucket.ReadOwner(ctx, store)
 				if c.alive {
 					if err == nil || !strings.Contains(err.Error(), "still writes") || owner.Cluster != "old" {
@@ -50,9 +50,9 @@ func TestTakeOver(t *testing.T) {
 				if err != nil || owner.Cluster != "new" || owner.Generation != 4 || time.Since(began) != c.takes {
 					t.Fatalf("error %v, owner %+v after %v: want generation 4 after %v", err, owner, time.Since(began), c.takes)
 				}
-				err = r.takeOver(ctx, newCluster)
+				err = r.claimBucket(ctx, newCluster)
 				if again, _, _ := bucket.ReadOwner(ctx, store); err != nil || !reflect.DeepEqual(again, owner) {
-					t.Fatalf("a repeated takeover: error %v, owner %+v", err, again)
+					t.Fatalf("a repeated claim: error %v, owner %+v", err, again)
 				}
 			})
 		})
@@ -66,11 +66,11 @@ func TestTakeOverAfterTheOwnerWasLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &Restorer{Store: store}
-	err := r.takeOver(ctx, newCluster)
+	err := r.claimBucket(ctx, newCluster)
 	if owner, _, _ := bucket.ReadOwner(ctx, store); err == nil || !strings.Contains(err.Error(), "restart") || owner.Generation < 1000 {
 		t.Fatalf("error %v, owner %+v: want a generation above that of any manifest", err, owner)
 	}
-	if err := r.takeOver(ctx, newCluster); err != nil {
+	if err := r.claimBucket(ctx, newCluster); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -95,7 +95,7 @@ func (r *Restorer) checkAge(ctx context.Context, p *plan) error {
 	if p.report.NewerRecords == 0 || !r.At.IsZero() {
 		return nil
 	}
-	owner, _, err := bucket.ReadOwner(ctx, r.Store) // takeOver reports its errors
+	owner, _, err := bucket.ReadOwner(ctx, r.Store) // claimBucket reports its errors
 	age := owner.Heartbeat.Sub(p.point.Taken)
 	if err != nil || owner.Cluster != p.metadata.Cluster || age < 3*p.point.Interval+overdueMargin || r.AcceptOldPoint {
 		return nil

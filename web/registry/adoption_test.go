@@ -77,7 +77,7 @@ func TestEncryptedMetadata(t *testing.T) {
 	}
 }
 
-func TestTakeoverNamesWhatIsLost(t *testing.T) {
+func TestAdoptionNamesWhatIsLost(t *testing.T) {
 	f, lines := newFixture(t), new(strings.Builder)
 	for _, subject := range []string{"a", "b", "deleted"} {
 		f.inherit(subject, 1, `"int"`, `"md5":"AAAAAAAAAAAAAAAAAAAAAA=="`,

@@ -13,9 +13,9 @@ import (
 	"kserver/engine/producer"
 )
 
-// takeOver writes the copies from which a leader is about to continue in that leader's name. That fences its predecessors,
+// claim writes the copies from which a leader is about to continue in that leader's name. That fences its predecessors,
 // which may still upload, and makes a rewind durable. What the rewind leaves out stays for the grace period.
-func (s *Service) takeOver(r *replica.Restoration, c *copies) error {
+func (s *Service) claim(r *replica.Restoration, c *copies) error {
 	generation, err := s.cfg.Generation()
 	if err != nil {
 		return err
