@@ -193,9 +193,9 @@ func (x *bubbleCall) Close(err error) {
 	x.Send()
 }
 
-func (x *bubbleCall) ChargeMemory(int64)      {}
-func (x *bubbleCall) HasMemory(int64) bool    { return true }
-func (x *bubbleCall) Hold(body []byte) []byte { return bytes.Clone(body) }
-func (x *bubbleCall) Loop() engine.EventLoop  { return nil }
-func (x *bubbleCall) Attempt(_, then func())  { then() }
-func (x *bubbleCall) Proceed()                {}
+func (x *bubbleCall) ChargeMemory(int64)        {}
+func (x *bubbleCall) HasMemory(int64) bool      { return true }
+func (x *bubbleCall) Detach(body []byte) []byte { return bytes.Clone(body) }
+func (x *bubbleCall) Loop() engine.EventLoop    { return nil }
+func (x *bubbleCall) Attempt(_, then func())    { then() }
+func (x *bubbleCall) Proceed()                  {}

@@ -30,8 +30,8 @@ type attempt struct {
 	then, skipped func()
 }
 
-// Attempt runs work and afterwards then, for a request that holds its connection. work is bound by the rules for a worker, and then
-// runs on the loop. The loop skips work if it cannot risk it now, so then must have another way to get it done.
+// Attempt runs work and afterwards then, for a request that holds its connection. work must not block on purpose, nor touch the
+// loop's state, because another thread may have the loop when it ends. The loop may skip it, so then must have another way to get it done.
 func (r *Request) Attempt(work, then func()) {
 	r.mustBe(requestOpen, "Attempt")
 	a := &r.conn.loop.attempts

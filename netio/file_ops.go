@@ -18,8 +18,8 @@ type fileUser struct {
 	mayHang       bool
 }
 
-// UseFiles has the loop run work after the events that it has now. work may call Submit, and is otherwise bound by the rules for a
-// worker. mayHang says that it waits for a disk that hangs. If the loop cannot risk that now, or has ended, skipped is called instead.
+// UseFiles has the loop run work after the events that it has now. work may call Submit, and otherwise has the rules of an
+// attempt. mayHang says that it waits for a disk that hangs. If the loop cannot risk that now, or has ended, skipped is called instead.
 // Any goroutine may call UseFiles, and it never blocks.
 func (l *Loop) UseFiles(work, skipped func(), mayHang bool) {
 	if !l.send(func(m *mailbox) { m.users = append(m.users, fileUser{work, skipped, mayHang}) }) {

@@ -9,7 +9,7 @@ import (
 	"kserver/protocol"
 )
 
-func (p follower) InStep(highWatermark int64) bool {
+func (p follower) CaughtUp(highWatermark int64) bool {
 	if !p.activated.Load() || !p.log.Loaded() {
 		return false
 	}

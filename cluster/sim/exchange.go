@@ -160,8 +160,8 @@ func (x *exchange) ChargeMemory(int64) {}
 // HasMemory implements handlers.Responder.
 func (x *exchange) HasMemory(int64) bool { return true }
 
-// Hold implements handlers.Responder.
-func (x *exchange) Hold(body []byte) []byte { return bytes.Clone(body) }
+// Detach implements handlers.Responder.
+func (x *exchange) Detach(body []byte) []byte { return bytes.Clone(body) }
 
 // Loop implements handlers.Responder. A stepped engine has its own.
 func (x *exchange) Loop() engine.EventLoop { return nil }

@@ -25,7 +25,7 @@ type requestContext struct {
 	// pipelined requests are counted in the connection's order until they end.
 	pipelined bool
 	holds     bool // the request has blocked the connection's next request
-	detached  bool // Hold was called
+	detached  bool // Detach was called
 	onWorker  bool // Handle is called on a worker
 
 	// due and late are the callbacks of Await; timer and runDue run them. spare is the previous
@@ -186,8 +186,8 @@ func (x *requestContext) ChargeMemory(n int64) {
 // HasMemory implements handlers.Responder.
 func (x *requestContext) HasMemory(n int64) bool { return x.loop.HasMemory(n) }
 
-// Hold implements handlers.Responder.
-func (x *requestContext) Hold(body []byte) []byte {
+// Detach implements handlers.Responder.
+func (x *requestContext) Detach(body []byte) []byte {
 	frame := x.nr.Keep()
 	x.hold()
 	x.detached = true

@@ -45,9 +45,9 @@ type delayedProduce struct {
 	r    *Request
 	req  protocol.ProduceRequest
 	resp kmsg.ProduceResponse
-	// place is where the appends run, and budget is how many bytes they may still decompress there, or unlimited.
+	// place is where the appends run, and budget is what they may still decompress there.
 	place  engine.Place
-	budget int64
+	budget produceBudget
 	// highRatio is set if an appended batch exceeded produceLoopRatio.
 	highRatio bool
 	// validation is that of the batch at which the appends have stopped. It holds for the topic as it was in validatedFor.
@@ -73,7 +73,7 @@ type delayedProduce struct {
 
 	delayed   purgatory.Delayed
 	pending   atomic.Int32
-	due, late func() // callbacks for Await: reply and expire
+	due, late func() // callbacks for Await, bound once to save allocations
 }
 
 // keptParts is the largest slice capacity with which a delayedProduce is still reused.
@@ -84,12 +84,12 @@ func newProduce(b *Broker, r *Request) *delayedProduce {
 	d := r.produce
 	if d == nil {
 		d = new(delayedProduce)
-		d.due, d.late = d.reply, d.expire
+		d.due, d.late = func() { d.endWait(true) }, d.expire
 		r.produce = d
 	}
 	topics := d.resp.Topics[:0]
 	*d = delayedProduce{
-		b: b, r: r, req: d.req, place: engine.OnLoop, budget: produceLoopDecompressed, group: d.group,
+		b: b, r: r, req: d.req, place: engine.OnLoop, budget: loopBudget, group: d.group,
 		appended: d.appended[:0], leaders: d.leaders[:0], batches: d.batches[:0], due: d.due, late: d.late,
 	}
 	d.resp.Default()
@@ -130,7 +130,7 @@ func handle00Produce(b *Broker, r *Request) {
 		r.Close(err)
 	case r.Check(): // it is valid, but too large for the loop
 		r.Detach()
-		d.resumeUnlimited()
+		d.resumeHeavy()
 	}
 }
 
@@ -195,7 +195,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	if topic != d.validatedFor { // another batch, or the topic's rules for schemas may have changed
 		d.validation, d.validatedFor = engine.Validation{}, topic
 	}
-	where, budget, forwarded := position{i, j}, d.budget, len(d.forwarded)
+	where, budget := position{i, j}, d.budget
 	switch info, aerr := d.appendBatch(topic, p, err, where, rp.Records); {
 	case errors.Is(aerr, engine.ErrMayHang) && d.place == engine.OnLoop:
 		d.budget = budget // nothing was decompressed
@@ -217,9 +217,6 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		part.BaseOffset, part.LogStartOffset, part.LogAppendTime = info.FirstOffset, info.LogStartOffset, info.LogAppendTime
 		d.highRatio = d.highRatio || info.Decompressed > produceLoopRatio*int64(len(rp.Records))
 		d.batches[i].Add(rp.Records, info.Recompressed)
-		if d.req.Acks != 0 && len(d.forwarded) == forwarded {
-			d.appended = append(d.appended, appended{partition: p, where: where, info: info})
-		}
 	}
 	d.resp.Topics[i].Partitions = append(d.resp.Topics[i].Partitions, part)
 	d.validation, d.validatedFor = engine.Validation{}, nil
@@ -292,6 +289,9 @@ func (d *delayedProduce) appendInOrder(p *replica.Partition, where position, rec
 		info, err = d.prepareForward(p, where, records, o)
 	default:
 		info, err = d.group.Append(p, records, replica.AnyEpoch, d.req.Acks == -1, o)
+		if err == nil && d.req.Acks != 0 {
+			d.appended = append(d.appended, appended{partition: p, where: where, info: info})
+		}
 	}
 	_, rejected := errors.AsType[*recordbatch.InvalidError](err)
 	switch {

@@ -78,27 +78,23 @@ func (d *delayedProduce) wait() {
 	d.r.Async()
 	d.r.Metrics.waitingProduces(+1)
 	d.r.Await(time.Duration(d.req.TimeoutMs)*time.Millisecond, d.due, d.late)
-	d.reached()
+	d.countDown()
 }
 
 // Reached implements purgatory.Reached. Any goroutine.
 func (d *delayedProduce) Reached(token int32, err error) {
 	d.appended[token].err = err
 	d.appended[token].done.Store(true)
-	d.reached()
+	d.countDown()
 }
 
-// reached decrements pending. The last call schedules the response and must not touch the request
-// afterwards.
-func (d *delayedProduce) reached() {
+// countDown decrements pending. The last call posts endWait to the loop, and must not touch the request afterwards.
+func (d *delayedProduce) countDown() {
 	if d.pending.Add(-1) == 0 && d.delayed.Complete() {
 		d.r.watch.mark(&d.r.watch.acknowledged)
 		d.r.Due()
 	}
 }
-
-// reply ends the wait when all partitions are acknowledged, or have failed.
-func (d *delayedProduce) reply() { d.endWait(true) }
 
 // expire ends the wait at the deadline. Unacknowledged partitions get REQUEST_TIMED_OUT, although their
 // records are in the log and may still be committed.
@@ -108,7 +104,7 @@ func (d *delayedProduce) expire() {
 	}
 }
 
-// endWait runs on the loop, and only for the caller whose delayed.Complete has succeeded.
+// endWait runs on the loop after countDown or expire, whichever has completed the wait first.
 func (d *delayedProduce) endWait(allDone bool) {
 	d.r.Metrics.waitingProduces(-1)
 	d.r.async = false

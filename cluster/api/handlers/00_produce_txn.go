@@ -12,6 +12,8 @@ import (
 // the partition. Otherwise no marker would ever end the transaction there (KIP-890). Up to version 11
 // the client adds the partition to the transaction, and the broker only verifies that; from version
 // 12 the broker adds it. Later batches of the transaction need no check.
+//
+//	loop: ErrTxnNotVerified -> worker: addPartitionsToTxn -> any goroutine: the coordinator's answer -> worker: append -> loop
 
 // Versions at which Produce changes for transactions.
 const (

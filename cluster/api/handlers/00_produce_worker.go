@@ -13,28 +13,31 @@ import (
 // The appends of a Produce request begin on its loop. If one would block, exceeds the loop's budget, or needs an answer from elsewhere,
 // the request is detached, and the connection's next request waits for it:
 //
-//	loop: append --all done-------------------------------------------> finish
-//	        \\--> continuation --> resume --> worker: append --all done--> attach, on the loop
-//	                   ^--------------------------------/
+//	append, on the loop ---- all done ------------------------------------------------------> finish
+//	   '--> continuation --> resume --> append, on a worker ---- all done --> attach, on the loop --^
+//	             ^-----------------------------'
 //
-// A small request gets a small budget on the worker, which makes it a light task there. So records that merely compress well do not queue
-// behind expensive ones. A batch that the loop has validated is not validated again.
+// A batch that the loop has validated is not validated again.
 
-// The most that an event loop does for one request.
 const (
-	produceLoopBytes        = 4 << 20   // of the request's body
-	produceLoopElements     = 500       // topics and partitions
-	produceLoopDecompressed = 512 << 10 // its budget
-	produceLoopRatio        = 8         // the compression ratio of each batch
+	// A loop takes requests up to this size, and with this many topics and partitions. It decompresses a batch up to this ratio.
+	produceLoopBytes, produceLoopElements, produceLoopRatio = 4 << 20, 500, 8
+	// produceLightBytes is the largest request that gets lightBudget.
+	produceLightBytes = 256 << 10
 )
 
-const (
-	// A request of up to produceLightBytes first gets the budget produceLightDecompressed on a worker.
-	produceLightBytes        = 256 << 10
-	produceLightDecompressed = 1 << 20
-	// Any other budget there is unlimited. produceWorkerBytes estimates what that needs: a decompressor and its window.
-	unlimited          = 0
-	produceWorkerBytes = 16 << 20
+// produceBudget limits the decompression that the appends of one request cause in one place.
+type produceBudget struct {
+	left   int64 // how many bytes its batches may still decompress to
+	memory int64 // the estimate by which the workers tell light tasks from heavy ones
+}
+
+// A request goes through these budgets in order, and skips one that is too small. So records that merely compress well do not queue
+// behind expensive ones. The last has no limit, and its memory is for a decompressor and its window.
+var (
+	loopBudget  = produceBudget{left: 512 << 10}
+	lightBudget = produceBudget{left: 1 << 20, memory: 1 << 20}
+	heavyBudget = produceBudget{memory: 16 << 20}
 )
 
 // A continuation receives a detached request whose appends have stopped. It gets what they need, and then calls resume, or attach if
@@ -72,8 +75,8 @@ func (d *delayedProduce) attempt() {
 
 // toWorker returns the continuation of a batch that has got ErrWouldBlock.
 func (d *delayedProduce) toWorker(err error, records []byte) continuation {
-	if errors.Is(err, engine.ErrCostly) && (d.place == engine.OnWorker || maxDecompressed(records) >= produceLightDecompressed) {
-		return d.resumeUnlimited
+	if errors.Is(err, engine.ErrCostly) && (d.place == engine.OnWorker || worstCaseSize(records) >= lightBudget.left) {
+		return d.resumeHeavy
 	}
 	return d.resume
 }
@@ -89,25 +92,21 @@ func (d *delayedProduce) resume() {
 	})
 }
 
-// resumeUnlimited is resume for appends that the light budget cannot cover.
-func (d *delayedProduce) resumeUnlimited() {
-	d.place, d.budget = engine.OnWorker, unlimited
+// resumeHeavy is resume for appends that lightBudget cannot cover.
+func (d *delayedProduce) resumeHeavy() {
+	d.place, d.budget = engine.OnWorker, heavyBudget
 	d.resume()
 }
 
 // onWorker runs work on a worker. A request that comes from its loop gets the budget for its size.
 func (d *delayedProduce) onWorker(work func()) {
 	if d.place != engine.OnWorker {
-		d.place, d.budget = engine.OnWorker, produceLightDecompressed
+		d.place, d.budget = engine.OnWorker, lightBudget
+		if len(d.r.Body) > produceLightBytes {
+			d.budget = heavyBudget
+		}
 	}
-	if len(d.r.Body) > produceLightBytes {
-		d.budget = unlimited
-	}
-	memory := int64(produceLightDecompressed)
-	if d.budget == unlimited {
-		memory = produceWorkerBytes
-	}
-	d.b.Workers(memory, func() {
+	d.b.Workers(d.budget.memory, func() {
 		if err := d.decodeAgain(); err != nil {
 			d.r.Close(err)
 			return
@@ -128,33 +127,33 @@ func (d *delayedProduce) attach() {
 	d.finish()
 }
 
-// spend takes a batch's share from the budget, and returns it as the limit on the decompressed size. Errors: engine.ErrCostly.
+// spend takes a batch's share from the budget, and returns it as engine.AppendOptions.MaxDecompressed. Errors: engine.ErrCostly.
 //
 // A batch's compression ratio is known only after decompression, and the loop discards its work on one that exceeds the limit. A
 // producer's batches are alike, so the loop does not try if the connection's previous request had such a batch.
 func (d *delayedProduce) spend(p *replica.Partition, records []byte) (limit int64, _ error) {
 	batch, _, err := recordbatch.Next(records)
 	switch {
-	case d.budget == unlimited:
-		return unlimited, nil
+	case d.budget == heavyBudget:
+		return 0, nil
 	case d.validation.Done(), err != nil, batch.Codec() == recordbatch.CodecNone, p.Log().ChecksHeaderOnly(records):
-		return d.budget, nil // nothing is decompressed, unless the topic's settings have just changed
+		return d.budget.left, nil // nothing is decompressed, unless the topic's settings have just changed
 	case d.place == engine.OnWorker:
-		limit = maxDecompressed(records)
+		limit = worstCaseSize(records)
 	case d.r.Client.highRatio:
 		return 0, engine.ErrCostly
 	default:
 		limit = produceLoopRatio * int64(len(records))
 	}
-	if limit >= d.budget {
+	if limit >= d.budget.left {
 		return 0, engine.ErrCostly
 	}
-	d.budget -= limit
+	d.budget.left -= limit
 	return limit, nil
 }
 
-// maxDecompressed returns about the most bytes that decompressing a batch can take, or math.MaxInt64 if that is not known.
-func maxDecompressed(records []byte) int64 {
+// worstCaseSize returns about the most bytes that decompressing a batch can take, or math.MaxInt64 if that is not known.
+func worstCaseSize(records []byte) int64 {
 	batch, _, err := recordbatch.Next(records)
 	switch size := int64(len(records)); {
 	case err != nil:

@@ -63,9 +63,9 @@ func newProduceConnOn(t testing.TB, fsys vfs.FS, dir string) *produceConn {
 	return c
 }
 
-// Hold moves the body and overwrites its old place, as a connection may.
-func (c *produceConn) Hold(body []byte) []byte {
-	c.cost.loopBudget = produceLoopDecompressed - c.request.produce.budget
+// Detach moves the body and overwrites its old place, as a connection may.
+func (c *produceConn) Detach(body []byte) []byte {
+	c.cost.loopBudget = loopBudget.left - c.request.produce.budget.left
 	moved := slices.Clone(body)
 	clear(body)
 	return moved
@@ -130,7 +130,7 @@ func batchWithRatio(t testing.TB, codec recordbatch.Codec, size, ratio int) []by
 // A producer whose batches compress well costs one discarded attempt on the loop, and then one worker
 // task for each request. It returns to the loop when its batches change.
 func TestProduceBudgets(t *testing.T) {
-	light, heavy := []int64{produceLightDecompressed}, []int64{produceWorkerBytes}
+	light, heavy := []int64{lightBudget.memory}, []int64{heavyBudget.memory}
 	for _, tc := range []struct {
 		codec recordbatch.Codec
 		size  int
@@ -194,7 +194,7 @@ func TestBlockedAppendIsNotValidatedAgain(t *testing.T) {
 	c := newProduceConn(t)
 	batch := batchWithRatio(t, recordbatch.CodecZstd, 500, 4)
 	log := c.changeSettings(func(cfg *engine.LogConfig) { cfg.SegmentBytes = len(batch) }) // each append rolls
-	if got := c.produce(batch); !slices.Equal(got.tasks, []int64{produceLightDecompressed}) || log.LogEndOffset() != 2 {
+	if got := c.produce(batch); !slices.Equal(got.tasks, []int64{lightBudget.memory}) || log.LogEndOffset() != 2 {
 		t.Errorf("%+v, and the log ends at %d", got, log.LogEndOffset())
 	}
 

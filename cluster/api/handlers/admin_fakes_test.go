@@ -133,7 +133,7 @@ func (r *adminResponder) NoResponse()                             { r.done <- er
 func (r *adminResponder) Close(err error)                         { r.done <- err }
 func (r *adminResponder) ChargeMemory(int64)                      {}
 func (r *adminResponder) HasMemory(int64) bool                    { return true }
-func (r *adminResponder) Hold(body []byte) []byte                 { return body }
+func (r *adminResponder) Detach(body []byte) []byte               { return body }
 func (r *adminResponder) Loop() engine.EventLoop                  { return nil }
 func (r *adminResponder) Attempt(_, then func())                  { then() }
 func (r *adminResponder) Proceed()                                {}

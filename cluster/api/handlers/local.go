@@ -34,7 +34,7 @@ func (local) File(*engine.Range)                  { panic(errLocal) }
 func (local) Send()                               { panic(errLocal) }
 func (local) ChargeMemory(int64)                  {}
 func (local) HasMemory(int64) bool                { return true }
-func (local) Hold(body []byte) []byte             { return body }
+func (local) Detach(body []byte) []byte           { return body }
 func (local) Loop() engine.EventLoop              { return nil }
 func (local) Attempt(_, then func())              { then() }
 func (local) Proceed()                            {}

@@ -43,14 +43,14 @@ type Responder interface {
 	// HasMemory reports whether the memory budget allows a request of n bytes to keep waiting. Any
 	// goroutine may call it.
 	HasMemory(n int64) bool
-	// Hold keeps the request body valid until the request ends, and returns the body, which may have
+	// Detach keeps the request body valid until the request ends, and returns the body, which may have
 	// moved. The connection's next request waits for Proceed or for the response. Call it before the
 	// handler returns.
-	Hold(body []byte) []byte
-	// Attempt, after Hold, may run work, which is short unless a disk hangs, and must be fit for a worker. Afterwards, and also if
-	// it skips work, it calls then on the loop.
+	Detach(body []byte) []byte
+	// Attempt, after Detach, may run work, which is short unless a disk hangs, and must neither block nor use the loop.
+	// Afterwards, and also if it skips work, it calls then on the loop.
 	Attempt(work, then func())
-	// Proceed lets the connection's next request start after Hold.
+	// Proceed lets the connection's next request start after Detach.
 	Proceed()
 	// NoResponse ends the request without a response (acks=0).
 	NoResponse()
@@ -246,7 +246,7 @@ func (r *Request) ShedMemory() {
 // Detach retains the body of a request in a Pipeline and blocks the connection's next request until
 // Attach, so that this request can continue off the loop. Call it before the handler returns.
 func (r *Request) Detach() {
-	r.Body = r.w.Hold(r.Body)
+	r.Body = r.w.Detach(r.Body)
 	r.async = true
 }
 

@@ -119,7 +119,7 @@ func (rt *Router) send(broker int32, class string, req kmsg.Request, done func(k
 }
 
 // AddPartitions asks the transaction coordinator to add partitions of this broker to the producer's
-// transaction, or, with verifyOnly, to verify that they are part of it. done is called once, possibly
+// transaction, or, with verifyOnly, to verify that they are part of it. done is called once, on any goroutine and possibly
 // before AddPartitions returns, with a code for each partition.
 func (rt *Router) AddPartitions(a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
 	coordinator, code := rt.coordinatorOf(a.TransactionalID)

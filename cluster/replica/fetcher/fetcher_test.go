@@ -29,7 +29,7 @@ func (r logOnly) Log() *engine.Log                                              
 func (logOnly) Role() Role                                                      { return Role{} }
 func (logOnly) Admit(int32, *kmsg.FetchResponseTopicPartition) (Verdict, error) { return Append, nil }
 func (logOnly) LeaderResponded(int32, *kmsg.FetchResponseTopicPartition)        {}
-func (r logOnly) InStep(highWatermark int64) bool                               { return r.log.LogEndOffset() >= highWatermark }
+func (r logOnly) CaughtUp(highWatermark int64) bool                             { return r.log.LogEndOffset() >= highWatermark }
 func (logOnly) Appended(int32, int64) error                                     { return nil }
 func (logOnly) WaitSynced(int64, purgatory.Reached) (bool, error)               { return false, nil }
 func (logOnly) Truncated()                                                      {}

@@ -58,7 +58,7 @@ const (
 	ended      // removed from the fetcher
 )
 
-// writer returns the fetcher's only means to change the log other than by appends. The fetcher learns of
+// writer returns the fetcher's only means to change the log. The fetcher learns of
 // a new leader epoch later than the log does.
 func (part *partition) writer() engine.Writer { return part.log.AsFollower(part.epoch) }
 

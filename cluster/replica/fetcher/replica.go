@@ -10,7 +10,7 @@ import (
 )
 
 // Replica is a replica that follows. epoch is always the leader epoch in which a fetcher has asked. The methods are called on
-// the fetchers' executors, and Admit, Appended and WaitSynced may block on the disk unless the replica is InStep.
+// the fetchers' executors, and Admit, Appended and WaitSynced may block on the disk unless the replica is CaughtUp.
 type Replica interface {
 	Log() *engine.Log
 	// Role returns what the newest applied metadata says, which may be ahead of the fetcher.
@@ -18,9 +18,9 @@ type Replica interface {
 	// MoveThrottle returns the throttle that applies while the replica is arriving.
 	MoveThrottle() *throttle.Throttle
 
-	// InStep reports whether the log is loaded and complete, and has reached a leader's high watermark. Admit would then say Append, and
+	// CaughtUp reports whether the log is loaded and complete, and has reached a leader's high watermark. Admit would then say Append, and
 	// neither it nor Appended has anything to do.
-	InStep(highWatermark int64) bool
+	CaughtUp(highWatermark int64) bool
 	// Admit decides what becomes of a response without an error.
 	Admit(epoch int32, data *kmsg.FetchResponseTopicPartition) (Verdict, error)
 	// Appended is called after the records of a response with the given high watermark were appended.

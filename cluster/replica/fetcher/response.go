@@ -103,7 +103,7 @@ func (f *fetcher) processPartitions(here engine.Place, r *response) (blocked err
 func (f *fetcher) appendOnLoop(part *partition, data *kmsg.FetchResponseTopicPartition) error {
 	switch {
 	case data.ErrorCode != 0, data.DivergingEpoch.EndOffset >= 0,
-		!part.replica.InStep(data.HighWatermark), data.LogStartOffset > part.log.LogStartOffset(),
+		!part.replica.CaughtUp(data.HighWatermark), data.LogStartOffset > part.log.LogStartOffset(),
 		f.processing.bytes+len(data.RecordBatches) > loopBytes, protocol.AppendedMs(data) != 0:
 		return engine.ErrWouldBlock
 	case len(data.RecordBatches) > 0:

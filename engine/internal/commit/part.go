@@ -35,44 +35,44 @@ type dirtyRange struct {
 	from, to int64 // positions
 }
 
-// capture takes everything written to c.log so far. The captured segments stay pinned until complete
+// capture takes everything written to p.log so far. The captured segments stay pinned until complete
 // or release. Errors: that of Owner.Freeze.
-func (c *part) capture(here place.Place) error {
-	if c.captured {
+func (p *part) capture(here place.Place) error {
+	if p.captured {
 		return nil
 	}
-	l := c.log
+	l := p.log
 	at, err := l.owner.Freeze(here)
 	if err != nil {
 		return err
 	}
-	*c = part{log: l, captured: true, end: at.End, ranges: c.ranges[:0], segments: c.segments[:0], dir: at.Dir}
-	l.capture(c)
+	*p = part{log: l, captured: true, end: at.End, ranges: p.ranges[:0], segments: p.segments[:0], dir: at.Dir}
+	l.capture(p)
 	l.owner.Thaw()
-	c.suspended = l.suspensions.Load() > 0 // after the capture; see Suspend
+	p.suspended = l.suspensions.Load() > 0 // after the capture; see Suspend
 	if at.Deleted {                        // no waiters remain, and the files may be gone
-		c.syncNames, c.syncParent = false, false
-		c.err = ondisk.ErrLogClosed
+		p.syncNames, p.syncParent = false, false
+		p.err = ondisk.ErrLogClosed
 	}
-	c.journaled = c.empty()
+	p.journaled = p.empty()
 	return nil
 }
 
 // bytes is how much was written since the last round.
-func (c *part) bytes() (n int64) {
-	for _, r := range c.ranges {
+func (p *part) bytes() (n int64) {
+	for _, r := range p.ranges {
 		n += r.to - r.from
 	}
 	return n
 }
 
 // syncs is how many syncs it takes to make that durable without the journal.
-func (c *part) syncs() int {
-	n := len(c.ranges)
-	if c.syncNames {
+func (p *part) syncs() int {
+	n := len(p.ranges)
+	if p.syncNames {
 		n++
 	}
-	if c.syncParent {
+	if p.syncParent {
 		n++
 	}
 	return n
@@ -81,56 +81,56 @@ func (c *part) syncs() int {
 // empty reports whether the previous round already covered everything. This happens when an append
 // between the start of a round and capture requests another round. The segments then need no sync,
 // unless the log is leaving the journal.
-func (c *part) empty() bool {
-	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && !c.suspended
+func (p *part) empty() bool {
+	return len(p.ranges) == 0 && !p.syncNames && !p.syncParent && !p.suspended
 }
 
-// direct makes the commit sync the segments instead of using the journal. It includes the segments
+// direct makes the part sync the segments instead of using the journal. It includes the segments
 // that were durable only in the journal, so that the whole log becomes durable in its own files.
-func (c *part) direct() {
-	for _, r := range c.ranges {
-		c.segments = append(c.segments, r.s)
+func (p *part) direct() {
+	for _, r := range p.ranges {
+		p.segments = append(p.segments, r.s)
 	}
-	l := c.log
+	l := p.log
 	l.mu.Lock()
 	for _, s := range l.journalOnly.segments {
-		if slices.Contains(c.segments, s) {
+		if slices.Contains(p.segments, s) {
 			continue
 		}
 		if _, err := s.Acquire(); err == nil {
-			c.segments = append(c.segments, s)
+			p.segments = append(p.segments, s)
 		} else if !errors.Is(err, segment.ErrGone) {
-			c.err = err
+			p.err = err
 		}
 	}
-	if c.err == nil {
-		c.syncNames = c.syncNames || l.journalOnly.names > 0
-		c.syncParent = c.syncParent || l.journalOnly.parent > 0
+	if p.err == nil {
+		p.syncNames = p.syncNames || l.journalOnly.names > 0
+		p.syncParent = p.syncParent || l.journalOnly.parent > 0
 	}
 	l.mu.Unlock()
 }
 
-// failure returns the error with which this commit fails its round, or nil. A deleted log is no error.
-func (c *part) failure() error {
-	if c.err == nil || errors.Is(c.err, ondisk.ErrLogClosed) {
+// failure returns the error with which this part fails its round, or nil. A deleted log is no error.
+func (p *part) failure() error {
+	if p.err == nil || errors.Is(p.err, ondisk.ErrLogClosed) {
 		return nil
 	}
-	return fmt.Errorf("commit of %s: %w", c.log.owner.TopicPartition(), c.err)
+	return fmt.Errorf("commit of %s: %w", p.log.owner.TopicPartition(), p.err)
 }
 
-// complete ends the commit after a successful round: it releases the captured segments and advances the
+// complete ends the part after a successful round: it releases the captured segments and advances the
 // durable end offset. Only now do the captured directory entries count as synced.
-func (c *part) complete() {
-	if c.err != nil { // the log was deleted
-		c.abort()
+func (p *part) complete() {
+	if p.err != nil { // the log was deleted
+		p.abort()
 		return
 	}
-	c.release()
-	by := c.log.committer.Load()
-	c.log.finish(c, by.journal)
-	c.log.owner.Committed()
-	for _, r := range c.ranges {
-		if c.journaled { // start writeback between rounds, while the device is idle
+	p.release()
+	by := p.log.committer.Load()
+	p.log.finish(p, by.journal)
+	p.log.owner.Committed()
+	for _, r := range p.ranges {
+		if p.journaled { // start writeback between rounds, while the device is idle
 			by.ScheduleWriteback(r.s, by.journal.policy().WritebackBytes(r.to-r.from))
 		} else {
 			r.s.MarkWrittenBack(r.to)
@@ -138,46 +138,46 @@ func (c *part) complete() {
 	}
 }
 
-// abort ends a commit that has made nothing durable.
-func (c *part) abort() {
-	c.release()
-	c.log.mu.Lock()
-	c.log.leave(c)
-	c.log.mu.Unlock()
+// abort ends a part that has made nothing durable.
+func (p *part) abort() {
+	p.release()
+	p.log.mu.Lock()
+	p.log.leave(p)
+	p.log.mu.Unlock()
 }
 
-func (c *part) release() {
-	if c.journaled {
-		for _, r := range c.ranges {
+func (p *part) release() {
+	if p.journaled {
+		for _, r := range p.ranges {
 			r.s.Release()
 		}
 		return
 	}
-	for _, s := range c.segments {
+	for _, s := range p.segments {
 		s.Release()
 	}
 }
 
-// noteJournaled records that the next journal flush must sync the commit's data, if its frame has just become durable.
-func (c *part) noteJournaled() {
-	l, seq := c.log, c.seq
+// noteJournaled records that the next journal flush must sync the part's data, if its frame has just become durable.
+func (p *part) noteJournaled() {
+	l, seq := p.log, p.seq
 	if seq == 0 {
 		return
 	}
-	c.seq = 0
+	p.seq = 0
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	only := l.journalOnly
 	if len(only.segments) == 0 {
 		only.from = l.End()
 	}
-	for _, r := range c.ranges {
+	for _, r := range p.ranges {
 		only.add(r.s, seq, l.committer.Load().journal)
 	}
-	if c.syncNames {
+	if p.syncNames {
 		only.names = seq
 	}
-	if c.syncParent {
+	if p.syncParent {
 		only.parent = seq
 	}
 	only.newest = seq

@@ -18,7 +18,7 @@ import (
 // round is one commit round. It makes the writes of its logs durable, and invalidates the journal entries of the
 // logs in invalidations. Its steps are
 //
-//	prepare -> for each frame: pack, write, confirm -> sync the other commits' segments -> end
+//	prepare -> for each frame: pack, write, confirm -> sync the other parts' segments -> end
 //
 // Only a round that needs nothing but one frame writes it while earlier rounds run. A replay stops at the first missing frame, so
 // rounds end in order. A step that needs more than its thread's place allows returns place.ErrWouldBlock, and a worker repeats it.
@@ -77,7 +77,7 @@ func (r *round) begin(here place.Place) error {
 	if err := r.prepare(here); err != nil {
 		return err
 	}
-	return r.pack(place.OnLoop) // also on a worker: only the oldest round may wait for room in the journal
+	return r.pack(place.OnLoop) // as if on a loop, because only the oldest round may wait for room in the journal
 }
 
 // prepare captures the writes of the logs, and chooses those for the journal.
@@ -86,8 +86,8 @@ func (r *round) prepare(here place.Place) error {
 		return nil
 	}
 	if here.MayWait() {
-		parallel.Each(r.threads, r.parts, func(m *part) { _ = m.capture(place.OnWorker) }) // it fails only on a loop
-	} else if r.anyPart(func(m *part) bool { return m.capture(here) != nil }) {
+		parallel.Each(r.threads, r.parts, func(p *part) { _ = p.capture(place.OnWorker) }) // it fails only on a loop
+	} else if r.anyPart(func(p *part) bool { return p.capture(here) != nil }) {
 		return place.ErrWouldBlock
 	}
 	if planted.Is(planted.AckBeforeSync) {
@@ -102,7 +102,7 @@ func (r *round) prepare(here place.Place) error {
 // needsOnlyFrame reports whether the round needs nothing but its first frame. Any other round may change what the
 // next one has to capture.
 func (r *round) needsOnlyFrame() bool {
-	return r.frame != nil && len(r.invalidations) == 0 && !r.anyPart(func(m *part) bool { return !m.journaled })
+	return r.frame != nil && len(r.invalidations) == 0 && !r.anyPart(func(p *part) bool { return !p.journaled })
 }
 
 // anyPart reports whether a part matches. It copies none, because a truncation may write to part.end meanwhile.
@@ -160,9 +160,9 @@ func (r *round) end() {
 	c, d := r.c, r.c.dir
 	err, bytes, synced := r.err, int64(0), int64(0)
 	for i := range r.parts {
-		m := &r.parts[i]
-		if err, bytes = cmp.Or(err, m.failure()), bytes+m.bytes(); !m.journaled {
-			synced += m.bytes()
+		p := &r.parts[i]
+		if err, bytes = cmp.Or(err, p.failure()), bytes+p.bytes(); !p.journaled {
+			synced += p.bytes()
 		}
 	}
 	if err == nil && synced > 0 {
@@ -201,8 +201,8 @@ func (r *round) end() {
 
 // acknowledgeTooSoon is for planted bugs.
 func (r *round) acknowledgeTooSoon() {
-	for _, m := range r.parts {
-		m.log.end.Store(max(m.log.End(), m.end))
-		m.log.owner.Committed()
+	for _, p := range r.parts {
+		p.log.end.Store(max(p.log.End(), p.end))
+		p.log.owner.Committed()
 	}
 }

@@ -20,37 +20,37 @@ import (
 // round spends on one append.
 const copyBytesPerAppend = 8 << 10
 
-// syncsSaved returns how many syncs the round saves by journaling the commit, or 0 if it should not be journaled.
-func (c *part) syncsSaved(j *commitJournal, p diskpolicy.Policy, syncsAnyway bool) (syncs int) {
-	if c.err != nil || len(c.ranges) == 0 || c.suspended || len(filepath.Base(c.dir)) > journal.MaxNameBytes ||
-		j.onOtherDevice() && c.log.owner.NeedsOwnDevice() {
+// syncsSaved returns how many syncs the round saves by journaling the part, or 0 if it should not be journaled.
+func (p *part) syncsSaved(j *commitJournal, policy diskpolicy.Policy, syncsAnyway bool) (syncs int) {
+	if p.err != nil || len(p.ranges) == 0 || p.suspended || len(filepath.Base(p.dir)) > journal.MaxNameBytes ||
+		j.onOtherDevice() && p.log.owner.NeedsOwnDevice() {
 		return 0
 	}
-	if syncs = c.syncs(); !p.WorthJournaling(syncs, c.bytes(), syncsAnyway) {
+	if syncs = p.syncs(); !policy.WorthJournaling(syncs, p.bytes(), syncsAnyway) {
 		return 0
 	}
 	return syncs
 }
 
-// choose selects the commits that go to the journal. If that is not ready, they count toward Config.JournalAfter.
+// choose selects the parts that go to the journal. If that is not ready, they count toward Config.JournalAfter.
 func (r *round) choose() {
 	j, ready := r.c.journal, r.journalReady
 	if !j.enabled() {
 		return
 	}
-	p, saved, bytes := j.policy(), 0, int64(0)
-	syncsAnyway := r.anyPart(func(m *part) bool { return !m.journaled && m.syncsSaved(j, p, false) == 0 })
+	policy, saved, bytes := j.policy(), 0, int64(0)
+	syncsAnyway := r.anyPart(func(p *part) bool { return !p.journaled && p.syncsSaved(j, policy, false) == 0 })
 	for i := range r.parts {
-		m := &r.parts[i]
-		if n := m.syncsSaved(j, p, syncsAnyway); n > 0 {
-			m.wanted, saved, bytes = true, saved+n, bytes+m.bytes()
+		p := &r.parts[i]
+		if n := p.syncsSaved(j, policy, syncsAnyway); n > 0 {
+			p.wanted, saved, bytes = true, saved+n, bytes+p.bytes()
 		}
 	}
 	if ready && !j.onOtherDevice() { // otherwise no device writes a byte twice
 		spent, spentBytes := r.spend()
 		saved, bytes = saved-spent, bytes-spentBytes
 	}
-	worth := p.WorthAFrame(saved, bytes)
+	worth := policy.WorthAFrame(saved, bytes)
 	if worth && !ready {
 		r.c.keeper.missed(saved)
 	}
@@ -59,7 +59,7 @@ func (r *round) choose() {
 	}
 }
 
-// spend takes the largest commits out of those that are chosen for the journal, as many as the device has spare syncs. It returns the
+// spend takes the largest parts out of those that are chosen for the journal, as many as the device has spare syncs. It returns the
 // syncs that the round no longer saves, and their bytes.
 func (r *round) spend() (syncs int, bytes int64) {
 	cfg := &r.c.cfg
@@ -69,19 +69,19 @@ func (r *round) spend() (syncs int, bytes int64) {
 	}
 	parts, sizes := make([]*part, 0, len(r.parts)), make([]int64, 0, len(r.parts))
 	for i := range r.parts {
-		if m := &r.parts[i]; m.wanted && m.syncs() == 1 {
-			parts = append(parts, m)
+		if p := &r.parts[i]; p.wanted && p.syncs() == 1 {
+			parts = append(parts, p)
 		}
 	}
 	slices.SortStableFunc(parts, func(a, b *part) int { return cmp.Compare(b.bytes(), a.bytes()) })
-	for _, m := range parts[:min(allowed, len(parts))] {
-		sizes = append(sizes, m.bytes())
+	for _, p := range parts[:min(allowed, len(parts))] {
+		sizes = append(sizes, p.bytes())
 	}
 	if syncs = diskpolicy.WorthSyncing(sizes); cfg.MixRounds != nil {
 		syncs = cfg.MixRounds(len(parts))
 	}
-	for _, m := range parts[:syncs] {
-		m.wanted, bytes = false, bytes+m.bytes()
+	for _, p := range parts[:syncs] {
+		p.wanted, bytes = false, bytes+p.bytes()
 	}
 	if syncs > 0 {
 		cfg.Device.SpentSyncs(r.began)
@@ -96,21 +96,21 @@ func (r *round) unchoose() {
 	}
 }
 
-// pack builds the next frame from the chosen commits that are in none yet, and reserves room for it. r.frame is nil if
+// pack builds the next frame from the chosen parts that are in none yet, and reserves room for it. r.frame is nil if
 // none is left. It would block if the journal needs work first.
 func (r *round) pack(here place.Place) (err error) {
 	j, w := r.c.journal, &r.writer
 	r.frame = nil
 	w.Begin()
 	for i := range r.parts {
-		m := &r.parts[i]
+		p := &r.parts[i]
 		switch {
-		case !m.wanted:
-		case w.Fits(filepath.Base(m.dir), len(m.ranges), m.bytes(), j.maxFrame()):
-			m.wanted, m.packed = false, true
-			m.addTo(w)
+		case !p.wanted:
+		case w.Fits(filepath.Base(p.dir), len(p.ranges), p.bytes(), j.maxFrame()):
+			p.wanted, p.packed = false, true
+			p.addTo(w)
 		case w.Empty(): // it fits in no frame
-			m.wanted = false
+			p.wanted = false
 			j.refused.Add(1)
 		}
 	}
@@ -124,10 +124,10 @@ func (r *round) pack(here place.Place) (err error) {
 		r.unchoose()
 	}
 	for i := range r.parts {
-		if m := &r.parts[i]; m.packed {
-			m.packed, m.wanted = false, err != nil
+		if p := &r.parts[i]; p.packed {
+			p.packed, p.wanted = false, err != nil
 			if r.frame != nil {
-				m.journaled, m.seq = true, r.frame.Seq
+				p.journaled, p.seq = true, r.frame.Seq
 			}
 		}
 	}
@@ -135,11 +135,11 @@ func (r *round) pack(here place.Place) (err error) {
 }
 
 // addTo adds the captured ranges to a frame.
-func (c *part) addTo(w *journal.Writer) {
-	id, _ := c.log.owner.TopicID() // zeros if it is not known
-	for _, r := range c.ranges {
+func (p *part) addTo(w *journal.Writer) {
+	id, _ := p.log.owner.TopicID() // zeros if it is not known
+	for _, r := range p.ranges {
 		if r.from < r.to {
-			w.Add(filepath.Base(c.dir), id, r.s.Base, r.s, r.from, r.to)
+			w.Add(filepath.Base(p.dir), id, r.s.Base, r.s, r.from, r.to)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (r *round) noteWritten(err error) {
 }
 
 // confirm counts the written frame as durable. The earlier rounds must have finished. If the journal has broken, the
-// frame's commits are left to their segments' syncs.
+// frame's parts are left to their segments' syncs.
 func (r *round) confirm() error {
 	c, j := r.c, r.c.journal
 	if err := c.dir.Offline(); err != nil { // an earlier frame may be missing
@@ -216,8 +216,8 @@ func (r *round) confirm() error {
 	}
 	if j.broken.Load() && (r.writeErr != nil || !planted.Is(planted.GapIgnored)) { // also by an earlier frame, at which a replay would stop
 		for i := range r.parts {
-			if m := &r.parts[i]; m.seq > 0 {
-				m.journaled, m.seq = false, 0
+			if p := &r.parts[i]; p.seq > 0 {
+				p.journaled, p.seq = false, 0
 			}
 		}
 		return nil

@@ -10,7 +10,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// This file is the part of a round that makes the commits outside the journal durable in their segments.
+// This file is the part of a round that makes the parts outside the journal durable in their segments.
 
 // listSyncs collects what the round must sync, and reports whether any of it is still to do.
 func (r *round) listSyncs() (unsynced bool) {
@@ -19,7 +19,7 @@ func (r *round) listSyncs() (unsynced bool) {
 		for i := range r.parts {
 			r.addSyncs(&r.parts[i])
 		}
-		if r.anyPart(func(m *part) bool { return !m.journaled && m.syncParent }) {
+		if r.anyPart(func(p *part) bool { return !p.journaled && p.syncParent }) {
 			r.names = append(r.names, disk.SyncTarget{Dir: r.c.dir.Path})
 		}
 		if planted.Is(planted.MixedRoundUnsynced) && r.files > 0 {
@@ -40,17 +40,17 @@ func (r *round) listSyncs() (unsynced bool) {
 	return r.err == nil && len(r.segments)+len(r.names) > 0
 }
 
-func (r *round) addSyncs(m *part) {
-	if m.journaled {
+func (r *round) addSyncs(p *part) {
+	if p.journaled {
 		return
 	}
-	if m.direct(); m.err != nil {
+	if p.direct(); p.err != nil {
 		return
 	}
-	for _, s := range m.segments {
+	for _, s := range p.segments {
 		r.segments = append(r.segments, segmentSync{Segment: s})
 	}
-	r.names = disk.NamesTargets(r.names, m.dir, m.syncNames, m.syncParent)
+	r.names = disk.NamesTargets(r.names, p.dir, p.syncNames, p.syncParent)
 }
 
 // sync does those syncs together, so that they share the writes to the file system's own journal.

@@ -78,16 +78,16 @@ func (s *State) Wrote(seg *segment.Segment, position int64) {
 	}
 }
 
-// capture hands everything that is not durable to the commit c, and pins its segments.
-func (s *State) capture(c *part) {
+// capture hands everything that is not durable to the part p, and pins its segments.
+func (s *State) capture(p *part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, seg := range s.dirty {
 		// A dirty segment is open, so this does not wait for the disk.
 		if _, err := seg.Acquire(); err == nil {
-			c.ranges = append(c.ranges, dirtyRange{seg, s.captured(seg), seg.Size()})
+			p.ranges = append(p.ranges, dirtyRange{seg, s.captured(seg), seg.Size()})
 		} else if !errors.Is(err, segment.ErrGone) { // a segment that was deleted meanwhile needs no sync
-			c.err = err
+			p.err = err
 		}
 		seg.MarkCaptured()
 	}
@@ -95,16 +95,16 @@ func (s *State) capture(c *part) {
 	if s.journalOnly == nil {
 		s.journalOnly = new(journalOnlyData)
 	}
-	c.syncNames, c.syncParent = s.dirtyNames, s.freshDir
-	s.dirty, s.newest, c.earlier = s.dirty[:0], c, s.newest
+	p.syncNames, p.syncParent = s.dirtyNames, s.freshDir
+	s.dirty, s.newest, p.earlier = s.dirty[:0], p, s.newest
 	s.dirtyNames, s.freshDir = false, false
 }
 
 // captured returns the position up to which a segment is durable, or in a round.
 func (s *State) captured(seg *segment.Segment) int64 {
 	position := seg.Committed()
-	for c := s.newest; c != nil; c = c.earlier {
-		for _, r := range c.ranges {
+	for p := s.newest; p != nil; p = p.earlier {
+		for _, r := range p.ranges {
 			if r.s == seg {
 				position = max(position, r.to)
 			}
@@ -114,9 +114,9 @@ func (s *State) captured(seg *segment.Segment) int64 {
 }
 
 // leave notes that a round is over, whether it has succeeded or not.
-func (s *State) leave(c *part) {
+func (s *State) leave(p *part) {
 	for link := &s.newest; *link != nil; link = &(*link).earlier {
-		if *link == c {
+		if *link == p {
 			*link = nil // it is the oldest
 			return
 		}
@@ -133,21 +133,21 @@ func (s *State) RecoveryPoint() int64 {
 	return s.End()
 }
 
-// finish notes that what c has captured is durable.
-func (s *State) finish(c *part, j *commitJournal) {
+// finish notes that what p has captured is durable.
+func (s *State) finish(p *part, j *commitJournal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, r := range c.ranges {
+	for _, r := range p.ranges {
 		r.s.Commit(r.to)
 	}
-	if !c.journaled {
-		for _, seg := range c.segments {
+	if !p.journaled {
+		for _, seg := range p.segments {
 			s.journalOnly.remove(seg, j)
 		}
 		s.journalOnly.names, s.journalOnly.parent = 0, 0
 	}
-	s.leave(c)
-	s.end.Store(max(s.End(), c.end))
+	s.leave(p)
+	s.end.Store(max(s.End(), p.end))
 }
 
 // Truncated notes that the log now ends at end, whatever a round in progress has captured.
@@ -155,8 +155,8 @@ func (s *State) Truncated(end int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.end.Store(min(s.End(), end))
-	for c := s.newest; c != nil; c = c.earlier {
-		c.end = min(c.end, end)
+	for p := s.newest; p != nil; p = p.earlier {
+		p.end = min(p.end, end)
 	}
 }
 

@@ -10,6 +10,11 @@ import (
 )
 
 // Package schedule decides which thread does the next step of a round. This file reports the events to it, and carries out its effects.
+// The work for an effect ends with the next report. The usual round has these calls, all on one loop:
+//
+//	RequestRound:            Requested -> Wake
+//	work, in the next turn:  Next -> Begin: begin;  Packed -> Write: write submits the frame
+//	completed, then work:    Completed -> Wake;  Next -> Finish: finish;  Ended
 
 // thread is an event loop that does rounds for a committer, or stands for all goroutines that may wait.
 type thread struct {
@@ -72,14 +77,17 @@ func (c *Committer) threadLocked(loop background.EventLoop) *thread {
 		return c.threads[i]
 	}
 	t := &thread{id: schedule.Thread(len(c.threads)), place: place.OnLoop, loop: loop}
-	t.work = func() {
-		for did := c.next(t); did == schedule.Begin || did == schedule.Finish; {
-			did = c.next(t)
-		}
-	}
+	t.work = func() { c.work(t) }
 	t.skipped = func() { c.report(t, func() schedule.Effect { return c.schedule.Skipped(t.id) }) }
 	c.threads = append(c.threads, t)
 	return t
+}
+
+// work runs on a loop that was woken, until the schedule has nothing more for it.
+func (c *Committer) work(t *thread) {
+	for did := c.next(t); did == schedule.Begin || did == schedule.Finish; {
+		did = c.next(t)
+	}
 }
 
 // next lets t do whatever the schedule has for it.

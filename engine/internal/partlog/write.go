@@ -21,7 +21,7 @@ func (a *pendingAppend) write(sum batchSummary, lastPageCached bool) error {
 		return l.appendFailed(err)
 	}
 	defer s.Release()
-	// The spares come before an append that ties up another descriptor. A relaxed log does so until it is synced.
+	// The spare descriptors come before an append that ties up another one. A relaxed log does so until it is synced.
 	tiesUp := opened || (cfg.FlushMessages != 1 && !s.Dirty())
 	if err := l.env.FS.KeepSpares(); err != nil && tiesUp && l.spaceClass() != disk.ForMetadata {
 		return l.appendFailed(err)

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// Thread identifies an event loop by a positive number, or the committer's goroutine.
+// Thread identifies an event loop by a positive number, or is Worker.
 type Thread int
 
-// Worker is the committer's goroutine, which may wait for the disk.
+// Worker stands for the goroutines that may wait for the disk. The one that is woken, and begins rounds, is the committer's.
 const Worker Thread = 0
 
 // Queue describes the work that waits for the next round. The zero value means that there is none.
