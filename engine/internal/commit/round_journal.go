@@ -14,7 +14,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// This file is the part of a round that uses the journal: choose, then pack, write and confirm for each frame.
+// This file has the steps of a round that use the journal: choose, then pack, write and confirm for each frame.
 
 // copyBytesPerAppend is how many bytes can be copied into a frame in about the time that the rest of a
 // round spends on one append.

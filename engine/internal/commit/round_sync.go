@@ -10,7 +10,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// This file is the part of a round that makes the parts outside the journal durable in their segments.
+// This file has the steps of a round that make the parts outside the journal durable in their segments.
 
 // listSyncs collects what the round must sync, and reports whether any of it is still to do.
 func (r *round) listSyncs() (unsynced bool) {
