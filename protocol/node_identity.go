@@ -21,8 +21,8 @@ type NodeIdentity struct {
 	SASL bool
 }
 
-// ErrOldNode is why a node neither accepts nor opens a connection to a kserver node from before the last release.
-var ErrOldNode = errors.New("the other node runs a release before 0.9.0: " +
+// ErrOldNode is why a node refuses the connections of a kserver node from before the last release, and does not join its cluster.
+var ErrOldNode = errors.New("another node runs a release before 0.9.0: " +
 	"upgrade all nodes to 0.9.0 first, or stop them all before you upgrade any")
 
 // IsOldRelease reports whether ErrOldNode applies to the release that a node states: the ClientSoftwareVersion of its ApiVersions

@@ -230,7 +230,7 @@ func followerFetch(t testing.TB) (took time.Duration) {
 	req := replica.FetchRequest{MaxBytes: mib, CurrentLeaderEpoch: 1, LastFetchedEpoch: -1, Isolation: replica.ReadLogEnd}
 	fetch := func() {
 		for _, req.Replica = range followers {
-			res, _ := p.Read(&req, mib, true, false)
+			res, _ := p.Read(&req, mib, true, engine.OnWorker)
 			if res.Range == nil {
 				t.Fatalf("no records at offset %d: %v", req.Offset, res.Err)
 			}
@@ -243,7 +243,7 @@ func followerFetch(t testing.TB) (took time.Duration) {
 		took += cpuTime(fetch) - cpuTime(func() {})
 	}
 	for _, req.Replica = range followers { // acknowledges the last batch
-		p.Read(&req, mib, true, false)
+		p.Read(&req, mib, true, engine.OnWorker)
 	}
 	if got := p.Log().HighWatermark(); got != count {
 		t.Fatalf("the high watermark is %d, want %d", got, count)

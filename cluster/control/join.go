@@ -69,16 +69,17 @@ func (p *Plane) register() {
 		p.startDedicated()
 		return
 	}
-	if p.Quorum.raft == nil {
-		p.cfg.checkRelease(p.loader.Latest, p.Quorum.activeController)
-	}
 	m, err := p.newMember()
 	if err != nil {
 		p.cfg.Fail(err)
 		return
 	}
 	p.member.Store(m)
-	m.Start()
+	if p.Quorum.raft == nil {
+		p.cfg.checkRelease(p.loader.Latest, p.Quorum.activeController, m.Start)
+	} else {
+		m.Start()
+	}
 	close(p.current)
 }
 

@@ -28,7 +28,10 @@ func (c *lateController) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Dura
 		return
 	}
 	resp := &kmsg.ApiVersionsResponse{}
-	if c.release != "" {
+	if c.release != "Kafka" {
+		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: protocol.KeyDescribeStatus}}
+	}
+	if c.release != "" && c.release != "Kafka" {
 		resp.UnknownTags.Set(protocol.TagRelease, []byte(c.release))
 	}
 	done(resp, nil)
@@ -36,38 +39,51 @@ func (c *lateController) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Dura
 
 func TestBrokerDoesNotSkipARelease(t *testing.T) {
 	t.Parallel()
-	const self, other = 1, 2
+	const self, other, third = 1, 2, 3
 	own := func(declared ...metadata.FeatureRange) []metadata.FeatureRange {
 		return append(declared, metadata.BrokerFeatures()...)
 	}
+	broker := func(id int32, features []metadata.FeatureRange) metadata.Broker {
+		return metadata.Broker{ID: id, Features: features}
+	}
 	kafka := []metadata.FeatureRange{{Name: metadata.MetadataVersionFeature, Min: 7, Max: metadata.MetadataVersion}}
+	v8, v9, v10 := own(), own(metadata.Declare("link.forwards", 1)), own(metadata.DeclareRelease("0.10.0")...)
+	down := metadata.Broker{ID: other, Features: v8, Fenced: true}
+	type brokers = []metadata.Broker
 	for name, test := range map[string]struct {
-		broker     metadata.Broker
+		brokers    brokers
 		controller string
 		want       error
 	}{
-		"0.8.0 runs":               {metadata.Broker{ID: other, Features: own()}, "", protocol.ErrOldNode},
-		"an old release is stated": {metadata.Broker{ID: other, Features: own(metadata.DeclareRelease("0.8.0")...)}, "", protocol.ErrOldNode},
-		"0.8.0 is down":            {metadata.Broker{ID: other, Features: own(), Fenced: true}, "", nil},
-		"all nodes were stopped":   {metadata.Broker{ID: other, Features: own()}, "0.10.0", nil},
-		"its own registration":     {metadata.Broker{ID: self, Features: own()}, "", nil},
-		"0.9.0 runs":               {metadata.Broker{ID: other, Features: own(metadata.Declare("link.forwards", 1))}, "", nil},
-		"0.10.0 runs":              {metadata.Broker{ID: other, Features: own(metadata.DeclareRelease("0.10.0")...)}, "", nil},
-		"Kafka runs":               {metadata.Broker{ID: other, Features: kafka}, "", nil},
+		"0.8.0 runs":                 {brokers{broker(other, v8), broker(third, v9)}, "", protocol.ErrOldNode},
+		"0.8.0 runs under Kafka":     {brokers{broker(other, v8)}, "Kafka", protocol.ErrOldNode},
+		"an old release is stated":   {brokers{broker(other, own(metadata.DeclareRelease("0.8.0")...))}, "", protocol.ErrOldNode},
+		"all brokers are down":       {brokers{down}, "", protocol.ErrOldNode},
+		"the only broker restarts":   {brokers{broker(self, v8)}, "", protocol.ErrOldNode},
+		"the only one under Kafka":   {brokers{broker(self, v8), broker(other, kafka)}, "Kafka", nil},
+		"all nodes were stopped":     {brokers{broker(other, v8)}, "0.10.0", nil},
+		"one broker has stayed down": {brokers{down, broker(third, v9)}, "", nil},
+		"0.9.0 runs":                 {brokers{broker(other, v9)}, "", nil},
+		"0.10.0 runs":                {brokers{broker(other, v10)}, "", nil},
+		"Kafka runs":                 {brokers{broker(other, kafka)}, "Kafka", nil},
 	} {
 		d := metadata.NewDelta(metadata.NewImage("cluster"))
-		if err := d.ApplyAll([]metadata.Record{&metadata.RegisterBrokerRecord{Broker: test.broker}}); err != nil {
-			t.Fatal(err)
+		for _, b := range test.brokers {
+			if err := d.ApplyAll([]metadata.Record{&metadata.RegisterBrokerRecord{Broker: b}}); err != nil {
+				t.Fatal(err)
+			}
 		}
 		var got error
+		registered := false
 		image, now := d.Image(), clock.NewManual(time.Unix(1_000_000, 0))
 		cfg := &Config{
 			Broker: &configs.Broker{NodeID: self}, Clock: now, Peers: &lateController{release: test.controller}, Fail: func(err error) { got = err },
 		}
-		cfg.checkRelease(func() *metadata.MetadataImage { return image }, func() (peer.Node, bool, bool) { return peer.Node{ID: 3}, false, true })
+		controller := func() (peer.Node, bool, bool) { return peer.Node{ID: 9}, false, true }
+		cfg.checkRelease(func() *metadata.MetadataImage { return image }, controller, func() { registered = true })
 		now.Advance(releaseBackoff)
-		if !errors.Is(got, test.want) {
-			t.Errorf("%s: %v, want %v", name, got, test.want)
+		if !errors.Is(got, test.want) || registered != (test.want == nil) {
+			t.Errorf("%s: %v, want %v; registered: %t", name, got, test.want, registered)
 		}
 	}
 }
