@@ -186,6 +186,10 @@ func (m *Member) Start() {
 	req.Version = 4
 	req.BrokerID, req.ClusterID, req.IncarnationID, req.Rack = m.cfg.NodeID, m.cfg.ClusterID(), m.cfg.Incarnation, m.cfg.Rack
 	m.mu.Lock()
+	if m.closed { // the caller has waited, or this is a retry
+		m.mu.Unlock()
+		return
+	}
 	req.PreviousBrokerEpoch = m.previous
 	req.UnknownTags.Set(protocol.TagTrackedEpoch, binary.BigEndian.AppendUint64(nil, uint64(m.tracked)))
 	m.mu.Unlock()

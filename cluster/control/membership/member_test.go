@@ -32,6 +32,17 @@ func TestRefusedProducerIDsAreRetried(t *testing.T) {
 	}
 }
 
+// TestClosedMemberDoesNotRegister: it would never learn its new epoch.
+func TestClosedMemberDoesNotRegister(t *testing.T) {
+	m := New(Config{ClusterID: func() string { return "" }, Controller: &ToController{
+		Clock:  clock.NewManual(time.Unix(1_000_000, 0)),
+		Local:  func(kmsg.Request, func(kmsg.Response)) { t.Error("it has registered") },
+		Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true },
+	}})
+	m.Close()
+	m.Start()
+}
+
 // TestMemberTriesAgainSoon: a failed registration or heartbeat is retried before the next heartbeat is due.
 func TestMemberTriesAgainSoon(t *testing.T) {
 	for _, failing := range []kmsg.Key{kmsg.BrokerRegistration, kmsg.BrokerHeartbeat} {
