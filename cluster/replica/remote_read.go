@@ -103,7 +103,9 @@ func (p *Partition) remoteRead(req *FetchRequest, bound int64) *RemoteRead {
 }
 
 // readRemote completes res, the result of a Read below the local log start offset.
-func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int, bound int64, atLeastOne bool, here engine.Place) (FetchResult, bool) {
+func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int, bound int64, atLeastOne bool, here engine.Place) (
+	FetchResult, bool,
+) {
 	if req.Isolation == ReadLogEnd {
 		res.Err = errOffsetMoved
 		return res, true

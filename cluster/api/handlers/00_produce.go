@@ -264,7 +264,8 @@ func (d *delayedProduce) appendBatch(topic *replica.Topic, p *replica.Partition,
 	if err := p.CheckAcknowledges(); err != nil && req.Acks != 0 {
 		return engine.AppendInfo{}, err
 	}
-	if o.MaxDecompressed, err = d.spend(p, records); err != nil {
+	o.MaxDecompressed, err = d.spend(p, records)
+	if err != nil {
 		return engine.AppendInfo{}, err
 	}
 	if topic.Schemas.Enabled() {
