@@ -108,6 +108,7 @@ func (c *Committer) takeQueueLocked() (r *round) {
 		r, c.spare = c.spare[n-1], c.spare[:n-1]
 	} else {
 		r = &round{c: c}
+		r.wrote = r.frameEnded
 	}
 	r.logs, c.queue = c.queue, r.logs[:0]
 	r.progress = progress{invalidations: c.invalidations, began: c.dir.Clock.Now(), threads: c.cfg.Threads(c.requests)}

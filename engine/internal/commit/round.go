@@ -32,8 +32,10 @@ type round struct {
 	segments []segmentSync     // that the round must sync
 	names    []disk.SyncTarget // likewise
 
-	inFlight atomic.Int32 // operations that have begun, and for which no thread waits
-	refused  atomic.Bool  // the kernel has not run one of them
+	inFlight atomic.Int32              // operations that have begun, and for which no thread waits
+	refused  atomic.Bool               // the kernel has not run one of them
+	by       *thread                   // the event loop that has submitted the frame
+	wrote    func(ran bool, err error) // is frameEnded, bound once to save an allocation
 }
 
 // progress is the part of a round that is reset for each use.

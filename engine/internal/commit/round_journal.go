@@ -187,14 +187,17 @@ func (r *round) submitFrame(t *thread) error {
 	if err != nil {
 		return place.ErrWouldBlock // the worker's write reports the error
 	}
+	r.by = t
 	r.inFlight.Store(1)
-	t.loop.Submit(r.file, encoded, r.position, func(ran bool, err error) {
-		if ran {
-			r.noteWritten(err)
-		}
-		r.c.completed(t, r, ran)
-	})
+	t.loop.Submit(r.file, encoded, r.position, r.wrote)
 	return nil
+}
+
+func (r *round) frameEnded(ran bool, err error) {
+	if ran {
+		r.noteWritten(err)
+	}
+	r.c.completed(r.by, r, ran)
 }
 
 func (r *round) noteWritten(err error) {
