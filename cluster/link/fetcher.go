@@ -195,7 +195,8 @@ func (f *fetcher) fetch(t *serial.Task) {
 			moved = moved || e.received
 		}
 	}
-	if f.reservation = f.l.spend(bytes); took+pause >= slowFetch {
+	f.reservation = f.l.spend(bytes)
+	if took+pause >= slowFetch {
 		f.size = max(f.size/2, minFetchBytes)
 	} else if bytes >= size/2 {
 		f.size = min(2*f.size, MaxFetchBytes)

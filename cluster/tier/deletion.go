@@ -90,7 +90,7 @@ func (d *deletion) pin(t *task, stored int64) (err error) {
 		l := &leader{task: t}
 		l.tail, err = engine.UploadsOf(t.log).OpenTail(stored)
 		step, t.release = l.uploadTail, func() {
-			t.cancelTurn()
+			t.cancelReservation()
 			l.releaseTail(t.log.LogEndOffset())
 		}
 	default:

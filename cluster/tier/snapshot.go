@@ -221,7 +221,7 @@ func (s *snapshotter) begin() error {
 
 func (s *snapshotter) unpin() {
 	s.writing.settle(leaderChanged)
-	s.cancelTurn()
+	s.cancelReservation()
 	s.writing, s.begun = nil, false
 }
 

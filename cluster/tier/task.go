@@ -60,7 +60,7 @@ func (m *Manager) newTask(p *partition, r *replica.Partition, s Settings) *task 
 	l := r.Leadership()
 	t := &task{job: m.newJob(m.readers), p: p, replica: r, log: r.Log(), epoch: l.LeaderEpoch, leading: l.IsLeader, enabled: s.Enabled}
 	t.started, t.release = t.now(), func() {
-		t.cancelTurn()
+		t.cancelReservation()
 		for r := t.firstRescue(); r != nil; r = t.firstRescue() {
 			if t.deleted || t.stored.Load() >= r.End {
 				t.endRescue()
@@ -228,8 +228,8 @@ func (t *task) takeTurn(bytes int) time.Duration {
 	return wait
 }
 
-// cancelTurn leaves the quota of an abandoned upload to the others.
-func (t *task) cancelTurn() {
+// cancelReservation leaves the quota of an abandoned upload to the others.
+func (t *task) cancelReservation() {
 	if t.reservation != nil {
 		t.m.quota.Cancel(*t.reservation, t.now())
 		t.reservation = nil

@@ -35,9 +35,10 @@ func (l *leader) upload() (time.Duration, error) {
 	if s := l.uploads.unnamed; s != nil && s.Base == from {
 		return 0, l.appendSegment(*s)
 	}
-	if l.uploads.unnamed = nil; from != l.uploads.from { // a reservation may be left for records that were deleted
+	l.uploads.unnamed = nil
+	if from != l.uploads.from { // a reservation may be left for records that were deleted
 		l.uploads.from = from
-		l.cancelTurn()
+		l.cancelReservation()
 	}
 	if from < l.logStart() {
 		return never, nil // retention empties the manifest first

@@ -25,7 +25,8 @@ func (s *Service) claim(r *replica.Restoration, c *copies) error {
 	}
 	keepUntil := s.cfg.Majority.Latest(s.cfg.Clock.Now()).Add(s.cfg.GracePeriod())
 	if a := c.archive; a != nil {
-		if a.Generation, a.LeaderEpoch = generation, r.LeaderEpoch(); c.newest != nil {
+		a.Generation, a.LeaderEpoch = generation, r.LeaderEpoch()
+		if c.newest != nil {
 			a.Earlier[len(a.Earlier)-1].KeepUntil = keepUntil.UTC()
 		}
 		if _, err := put(s.ctx, s.cfg.Store, a.prefix+headName, a, a.version); err != nil {
@@ -33,7 +34,7 @@ func (s *Service) claim(r *replica.Restoration, c *copies) error {
 		}
 	}
 	m := c.manifest
-	if m == nil || c.rebuilt && c.newest == nil { // the leader rebuilds a lost manifest, and finds the aborts by their markers
+	if m == nil || (c.rebuilt && c.newest == nil) { // the leader rebuilds a lost manifest, and finds the aborts by their markers
 		return nil
 	}
 	if c.newest != nil {

@@ -34,7 +34,8 @@ func (a *pendingAppend) replicate(b []byte, open bool) (err error) {
 			return err
 		}
 	}
-	if a.batches, err = checkBatches(b); err != nil {
+	a.batches, err = checkBatches(b)
+	if err != nil {
 		return err
 	}
 	end := l.logEnd.Load()
