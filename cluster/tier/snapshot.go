@@ -172,7 +172,7 @@ func (s *snapshotter) advance() (time.Duration, error) {
 	if wait == 0 && !s.writer.Copied() {
 		admitted := 0
 		err := s.writer.CopyPart(func(bytes int) bool {
-			if wait = s.takeTurn(bytes); wait == 0 {
+			if wait = s.reserveQuota(bytes); wait == 0 {
 				admitted = bytes
 			}
 			return wait == 0

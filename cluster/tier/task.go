@@ -215,9 +215,9 @@ func (t *task) raiseStart(offset int64) error {
 	return t.log.SetLogStartOffset(offset)
 }
 
-// takeTurn returns the time until an upload of the given size may begin, or 0 if it must begin now. An upload waits
+// reserveQuota returns the time until an upload of the given size may begin, or 0 if it must begin now. An upload waits
 // for its own bytes and for those of all uploads that asked earlier, so that partitions share the quota in turn.
-func (t *task) takeTurn(bytes int) time.Duration {
+func (t *task) reserveQuota(bytes int) time.Duration {
 	if t.reservation == nil {
 		t.reservation = new(t.m.quota.Reserve(bytes, t.now()))
 	}

@@ -139,7 +139,7 @@ func (l *leader) settle(s *share) {
 
 // uploadSealed uploads a segment from offset from on when the quota allows it, and adds it to the manifest.
 func (l *leader) uploadSealed(from int64, sealed *engine.Sealed) (time.Duration, error) {
-	if wait := l.takeTurn(sealed.Range.Len()); wait > 0 {
+	if wait := l.reserveQuota(sealed.Range.Len()); wait > 0 {
 		return wait, nil
 	}
 	segment, err := l.putSegment(from, sealed)

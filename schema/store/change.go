@@ -67,7 +67,7 @@ func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catal
 	}
 	err := s.viewForChange(ctx, view)
 	if err == nil && len(records) > 0 {
-		if err = s.inTurn(ctx, size(records), planOnce); err == nil && len(records) > 0 {
+		if err = s.planAndWrite(ctx, size(records), planOnce); err == nil && len(records) > 0 {
 			s.changes.Add(1)
 		}
 	}
@@ -105,13 +105,13 @@ func size(records []catalog.Record) (bytes int64) {
 func (s *Store) repair() {
 	ctx, cancel := context.WithTimeout(s.ctx, s.config.Timeout)
 	defer cancel()
-	if err := s.inTurn(ctx, 0, func(*catalog.Catalog) ([]catalog.Record, error) { return nil, nil }); err != nil && s.ctx.Err() == nil {
+	if err := s.planAndWrite(ctx, 0, func(*catalog.Catalog) ([]catalog.Record, error) { return nil, nil }); err != nil && s.ctx.Err() == nil {
 		s.warn("cannot record the reserved ids of schemas: the next change on this node does", "err", err)
 	}
 }
 
-// inTurn plans and writes until that succeeds or is refused. bytes is what the change holds while it waits.
-func (s *Store) inTurn(ctx context.Context, bytes int64, plan planner) error {
+// planAndWrite plans and writes until that succeeds or is refused. bytes is what the change holds while it waits.
+func (s *Store) planAndWrite(ctx context.Context, bytes int64, plan planner) error {
 	w := &s.writer
 	bytes = min(max(bytes, minChangeBytes), maxWaitingBytes/2)
 	defer w.waiting.Add(-bytes)
