@@ -7,17 +7,31 @@ import (
 	"strings"
 )
 
-// Requester identifies the client of a request: its principal and its address.
+// Requester identifies the client of a request: its principal, its groups and its address.
 type Requester struct {
 	Type, Name string // of the principal
+	Groups     *Groups
 	Host       netip.Addr
 	// Origin is the address for which the client sends the request, if it is valid. See WithOrigin.
 	Origin netip.Addr
 }
 
-// atOrigin returns the same principal, connected from r.Origin.
-func (r *Requester) atOrigin() *Requester {
-	return &Requester{Type: r.Type, Name: r.Name, Host: r.Origin}
+// at returns the same client, connected from host and without an origin.
+func (r *Requester) at(host netip.Addr) *Requester {
+	return &Requester{Type: r.Type, Name: r.Name, Groups: r.Groups, Host: host}
+}
+
+// principals iterates over the principals whose ACLs apply to the client.
+func (r *Requester) principals(yield func(Principal) bool) {
+	if !yield(Principal{r.Type, r.Name}) || !yield(wildcardPrincipal) || r.Groups == nil {
+		return
+	}
+	for _, name := range r.Groups.names {
+		if !yield(Principal{GroupType, name}) {
+			return
+		}
+	}
+	yield(Principal{GroupType, Wildcard})
 }
 
 // Principal is a principal without an address.
@@ -51,14 +65,19 @@ type Authorizer struct {
 	Open bool
 }
 
-// IsSuperUser reports whether the principal may do everything.
-func (a *Authorizer) IsSuperUser(caller *Requester) bool {
+// IsSuperUser reports whether the client may do everything, by its name or through a group.
+func (a *Authorizer) IsSuperUser(caller *Requester) bool { return a.superUser(caller) != nil }
+
+// superUser returns the entry of SuperUsers that names the client, or nil.
+func (a *Authorizer) superUser(caller *Requester) *Principal {
 	for i := range a.SuperUsers {
-		if s := &a.SuperUsers[i]; s.Name == caller.Name && s.Type == caller.Type {
-			return true
+		s := &a.SuperUsers[i]
+		byName := s.Name == caller.Name && s.Type == caller.Type
+		if byName || (s.Type == GroupType && caller.Groups.contains(s.Name)) {
+			return s
 		}
 	}
-	return false
+	return nil
 }
 
 // Permitted returns the operations that the client may perform on a resource. A nil set means that the
@@ -70,14 +89,14 @@ func (a *Authorizer) Permitted(s *Set, caller *Requester, kind Resource, name st
 	if s == nil {
 		return 0
 	}
-	allowed, denied := s.evaluate(caller.Host, kind, name, Principal{caller.Type, caller.Name}, wildcardPrincipal)
-	if a.Open && allowed|denied == 0 && !s.hasACL(kind, name) {
+	d := s.evaluate(caller, kind, name, true)
+	if a.Open && d == (decision{}) && !s.hasACL(kind, name) {
 		return everything
 	}
 	if caller.Origin.IsValid() {
-		allowed &= a.Permitted(s, caller.atOrigin(), kind, name)
+		d.allowed &= a.Permitted(s, caller.at(caller.Origin), kind, name)
 	}
-	return allowed &^ denied
+	return d.allowed &^ d.denied
 }
 
 // PermittedByName reports whether the client has a permission as a super user or through an ACL for its
@@ -86,33 +105,10 @@ func (a *Authorizer) PermittedByName(s *Set, caller *Requester, op Operation, ki
 	if s == nil || a.IsSuperUser(caller) {
 		return a.IsSuperUser(caller)
 	}
-	own, _ := s.evaluate(caller.Host, kind, name, Principal{caller.Type, caller.Name})
+	var own Operations
+	s.visitACLs(Principal{caller.Type, caller.Name}, caller.Host, kind, name, true, func(h *compiledACL) { own |= h.allowed })
 	return (own & a.Permitted(s, caller, kind, name)).Has(op)
 }
-
-// evaluate returns the operations that the ACLs matching a principal, the host and the resource allow and deny.
-func (s *Set) evaluate(host netip.Addr, kind Resource, name string, principals ...Principal) (allowed, denied Operations) {
-	var buf [keyBytes]byte
-	for _, p := range principals {
-		key := appendKey(buf[:0], kind, p.Type, p.Name, name)
-		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledACL]) bool {
-			for h := range list.values {
-				switch {
-				case h.exact && length < len(key), !h.from(host):
-				case h.binding.Permission == Deny:
-					denied |= h.ops
-				default:
-					allowed |= h.ops
-				}
-			}
-			return true
-		})
-	}
-	return allowed, denied
-}
-
-// from reports whether the ACL applies to clients with this address.
-func (h *compiledACL) from(host netip.Addr) bool { return h.all || h.hosts.Contains(host) }
 
 // PermittedSomewhere reports whether the client may perform op on at least one resource of a type,
 // including a resource that does not exist yet (Kafka's authorizeByResourceType).
@@ -121,32 +117,59 @@ func (a *Authorizer) PermittedSomewhere(s *Set, caller *Requester, op Operation,
 	if a.Permitted(s, caller, kind, any).Has(op) {
 		return true
 	}
-	if s == nil || caller.Origin.IsValid() && !a.PermittedSomewhere(s, caller.atOrigin(), op, kind) {
+	if s == nil || (caller.Origin.IsValid() && !a.PermittedSomewhere(s, caller.at(caller.Origin), op, kind)) {
 		return false
 	}
-	for _, p := range [...]Principal{{caller.Type, caller.Name}, wildcardPrincipal} {
+	for p := range caller.principals {
 		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *tree[compiledACL]) bool {
 			for h := range list.values {
-				if h.binding.Permission == Allow && h.from(caller.Host) && (h.binding.Operation == op || h.binding.Operation == All) && !s.deniedEverywhere(caller, op, kind, name, h.exact) {
-					found = true
-				}
+				allows := h.binding.Permission == Allow && (h.binding.Operation == op || h.binding.Operation == All)
+				found = found || (allows && h.applies(caller.Host, true) && !s.evaluate(caller, kind, name, h.exact).denied.Has(op))
 			}
 			return !found
 		})
+		if found {
+			return true
+		}
 	}
-	return found
+	return false
 }
 
-// deniedEverywhere reports whether ACLs deny op on every resource that the name or prefix covers.
-func (s *Set) deniedEverywhere(caller *Requester, op Operation, kind Resource, name string, exact bool) (denied bool) {
-	for _, p := range [...]Principal{{caller.Type, caller.Name}, wildcardPrincipal} {
-		key := appendKey(nil, kind, p.Type, p.Name, name)
-		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledACL]) bool {
-			for h := range list.values {
-				denied = denied || h.binding.Permission == Deny && h.ops.Has(op) && h.from(caller.Host) && (!h.exact || exact && length == len(key))
-			}
-			return !denied
+// decision holds the operations that some ACLs allow, and those that they deny.
+type decision struct{ allowed, denied Operations }
+
+func (d *decision) add(other decision) {
+	d.allowed |= other.allowed
+	d.denied |= other.denied
+}
+
+// evaluate combines the ACLs that apply to the client and the resource. If exact is false, name is a prefix, and only the ACLs that
+// cover all its resources count.
+func (s *Set) evaluate(caller *Requester, kind Resource, name string, exact bool) (d decision) {
+	add := func(h *compiledACL) { d.add(h.decision) }
+	s.visitACLs(Principal{caller.Type, caller.Name}, caller.Host, kind, name, exact, add)
+	s.visitACLs(wildcardPrincipal, caller.Host, kind, name, exact, add)
+	if caller.Groups != nil {
+		var buf [keyBytes]byte
+		key := appendNameKey(buf[:0], kind, name)
+		s.ofGroups.visitPrefixes(key, func(length int, acls *groupACLs) bool {
+			d.add(caller.Groups.decide(acls, caller.Host, exact && length == len(key)))
+			return true
 		})
 	}
-	return denied
+	return d
+}
+
+// visitACLs calls visit for each ACL of one principal that applies to the host and the resource. exact is as for evaluate.
+func (s *Set) visitACLs(p Principal, host netip.Addr, kind Resource, name string, exact bool, visit func(*compiledACL)) {
+	var buf [keyBytes]byte
+	key := appendKey(buf[:0], kind, p.Type, p.Name, name)
+	s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledACL]) bool {
+		for h := range list.values {
+			if h.applies(host, exact && length == len(key)) {
+				visit(h)
+			}
+		}
+		return true
+	})
 }

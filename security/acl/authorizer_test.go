@@ -103,6 +103,13 @@ func TestOpen(t *testing.T) {
 	}
 }
 
+// isFor reports whether an ACL's principal names the client.
+func isFor(r Binding, who *Requester) bool {
+	group, forGroup := strings.CutPrefix(r.Principal, "Group:")
+	isMember := forGroup && who.Groups != nil && (group == "*" || slices.Contains(who.Groups.Names(), group))
+	return isMember || r.Principal == "User:*" || r.Principal == who.Type+":"+who.Name
+}
+
 // naive authorizes as Kafka's documentation describes, by checking every ACL.
 func (a *Authorizer) naive(rules map[ID]Binding, who *Requester, op Operation, kind Resource, name string) bool {
 	if slices.Contains(a.SuperUsers, Principal{who.Type, who.Name}) {
@@ -114,7 +121,7 @@ func (a *Authorizer) naive(rules map[ID]Binding, who *Requester, op Operation, k
 			continue
 		}
 		any = true
-		if r.Principal != "User:*" && r.Principal != who.Type+":"+who.Name || r.Host != "*" && r.Host != who.Host.String() {
+		if !isFor(r, who) || (r.Host != "*" && r.Host != who.Host.String()) {
 			continue
 		}
 		implied := r.Permission == Allow && (op == Describe && slices.Contains([]Operation{Read, Write, Delete, Alter}, r.Operation) ||
@@ -138,7 +145,7 @@ func (a *Authorizer) naiveSomewhere(rules map[ID]Binding, who *Requester, op Ope
 	var allow, deny []Binding
 	for _, r := range rules {
 		if r.Resource != kind || r.Operation != op && r.Operation != All || r.Host != "*" && r.Host != who.Host.String() ||
-			r.Principal != "User:*" && r.Principal != who.Type+":"+who.Name {
+			!isFor(r, who) {
 			continue
 		}
 		if r.Permission == Allow {
@@ -171,6 +178,8 @@ func TestRandom(t *testing.T) {
 		rules := map[ID]Binding{}
 		var s, before Set
 		kept := 0
+		// These outlive the changes, so a result that they remember wrongly would show.
+		groups := []*Groups{nil, member("", "ann").Groups, member("", "a:b", "a").Groups, member("", "a,ann").Groups}
 		for step := range 120 {
 			id := ID{byte(random.IntN(40))}
 			if old, ok := rules[id]; ok {
@@ -184,8 +193,9 @@ func TestRandom(t *testing.T) {
 				}
 			} else {
 				r := Binding{
-					Resource: Topic + Resource(random.IntN(2)), Name: name(), Pattern: Literal + Pattern(random.IntN(2)), Principal: pick("User:*", "User:ann", "User:a", "Group:ann"),
-					Host: pick("*", "*", "10.0.0.1", "::1"), Operation: All + Operation(random.IntN(10)), Permission: Deny + Permission(min(1, random.IntN(4))),
+					Resource: Topic + Resource(random.IntN(2)), Name: name(), Pattern: Literal + Pattern(random.IntN(2)),
+					Principal: pick("User:*", "User:ann", "User:a", "Group:ann", "Group:a", "Group:a:b", "Group:a,ann", "Group:*"),
+					Host:      pick("*", "*", "10.0.0.1", "::1"), Operation: All + Operation(random.IntN(10)), Permission: Deny + Permission(min(1, random.IntN(4))),
 				}
 				if random.IntN(4) == 0 {
 					r.Name, r.Pattern = "*", Literal
@@ -204,7 +214,8 @@ func TestRandom(t *testing.T) {
 			}
 			for range 10 {
 				who := &Requester{
-					Type: pick("User", "User", "Group"), Name: pick("ann", "a", "root"), Host: netip.MustParseAddr(pick("10.0.0.1", "::1")),
+					Type: "User", Name: pick("ann", "a", "root"), Groups: groups[random.IntN(len(groups))],
+					Host: netip.MustParseAddr(pick("10.0.0.1", "::1")),
 				}
 				op, kind, name := Read+Operation(random.IntN(9)), Topic+Resource(random.IntN(2)), name()
 				if got, want := a.Permitted(&s, who, kind, name).Has(op), a.naive(rules, who, op, kind, name); got != want {

@@ -15,7 +15,7 @@ type Binding struct {
 	// Name is the resource name or prefix. "*" with Literal matches all names.
 	Name    string
 	Pattern Pattern
-	// Principal has the form Type:Name. User:* matches all clients.
+	// Principal has the form Type:Name. User:* matches all clients; see also GroupType.
 	Principal string
 	// Host is the client's address, a subnet in CIDR notation, or "*".
 	Host       string
@@ -184,6 +184,15 @@ type Operations uint32
 
 // Has reports whether the operation is in the set.
 func (s Operations) Has(o Operation) bool { return s&(1<<o) != 0 }
+
+// All iterates over the operations, by code.
+func (s Operations) All(yield func(Operation) bool) {
+	for o := range Operation(len(operationNames)) {
+		if s.Has(o) && !yield(o) {
+			return
+		}
+	}
+}
 
 func operations(list ...Operation) (s Operations) {
 	for _, o := range list {

@@ -5,9 +5,9 @@
 // # How a decision is made
 //
 // A super user may do everything. For other clients, an ACL applies if it matches the resource (by
-// name, prefix or "*"), the principal (or User:*) and the host (address, subnet or "*"). Deny takes precedence over
-// allow. An operation that no ACL allows is denied, unless the resource has no ACL at all and
-// Authorizer.Open is set.
+// name, prefix or "*"), the client (by its principal, User:* or one of its Groups) and the host (address,
+// subnet or "*"). Deny takes precedence over allow. An operation that no ACL allows is denied, unless the
+// resource has no ACL at all and Authorizer.Open is set.
 //
 // Read, Write, Delete and Alter imply Describe, and AlterConfigs implies DescribeConfigs. This holds
 // for allow ACLs only.
@@ -18,4 +18,7 @@
 // and its prefixes lie on one path from the root. A decision follows two such paths: one for the
 // client's principal and one for User:*. Its cost therefore does not depend on the number of ACLs, and
 // it allocates nothing. A change copies the nodes on its path and shares the rest.
+//
+// The ACLs of groups are also in a tree that is keyed by name alone. One more path finds them, however
+// many groups the client has. Where many groups share a name, the client's Groups remembers the result.
 package acl

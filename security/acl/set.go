@@ -21,6 +21,8 @@ type Set struct {
 	byPrincipal tree[tree[compiledACL]]
 	// byName counts the ACLs of each resource, over all principals.
 	byName tree[counts]
+	// ofGroups indexes the ACLs of groups once more, with the keys of byName, so that a decision need not look up each group.
+	ofGroups tree[groupACLs]
 }
 
 // compiledACL is an ACL in the form that authorization needs.
@@ -30,7 +32,13 @@ type compiledACL struct {
 	all     bool         // matches all hosts
 	// exact is true for a literal name and false for a prefix.
 	exact bool
-	ops   Operations
+	decision
+}
+
+// applies reports whether the ACL applies to a client at host, and to a resource that begins with the ACL's name. whole says that this
+// is the resource's whole name.
+func (h *compiledACL) applies(host netip.Addr, whole bool) bool {
+	return (whole || !h.exact) && (h.all || h.hosts.Contains(host))
 }
 
 type counts struct{ exact, prefixed int }
@@ -42,6 +50,11 @@ func appendKey(dst []byte, kind Resource, principalType, principalName, name str
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(principalType)+1+len(principalName)))
 	dst = append(append(append(dst, principalType...), ':'), principalName...)
 	return append(dst, name...)
+}
+
+// appendNameKey appends the byName key of a resource.
+func appendNameKey(dst []byte, kind Resource, name string) []byte {
+	return append(append(dst, byte(kind)), name...)
 }
 
 // scope returns the name or prefix that the ACL matches.
@@ -56,7 +69,7 @@ func (r *Binding) scope() (name string, exact bool) {
 func (r *Binding) keys() (byPrincipal, byName string) {
 	name, _ := r.scope()
 	kind, user, _ := strings.Cut(r.Principal, ":")
-	return string(appendKey(nil, r.Resource, kind, user, name)), string([]byte{byte(r.Resource)}) + name
+	return string(appendKey(nil, r.Resource, kind, user, name)), string(appendNameKey(nil, r.Resource, name))
 }
 
 // entry distinguishes an ACL from others with the same principal and resource.
@@ -80,7 +93,12 @@ func (s Set) With(id ID, r Binding) Set {
 		s, _ = s.Without(id)
 	}
 	_, exact := r.scope()
-	h := compiledACL{binding: &r, hosts: r.Hosts(), all: r.Host == Wildcard, exact: exact, ops: r.granted()}
+	h := compiledACL{binding: &r, hosts: r.Hosts(), all: r.Host == Wildcard, exact: exact}
+	if r.Permission == Deny {
+		h.denied = r.granted()
+	} else {
+		h.allowed = r.granted()
+	}
 	byPrincipal, byName := r.keys()
 	s.count++
 	s.bytes += r.Bytes()
@@ -89,6 +107,11 @@ func (s Set) With(id ID, r Binding) Set {
 		return list.with(r.entry()+string(id[:]), func(compiledACL) (compiledACL, bool) { return h, true }), true
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, 1) })
+	if r.forGroup() {
+		s.ofGroups = s.ofGroups.with(byName, func(g groupACLs) (groupACLs, bool) {
+			return groupACLs{g.count + 1, g.list.with(string(id[:]), func(compiledACL) (compiledACL, bool) { return h, true })}, true
+		})
+	}
 	return s
 }
 
@@ -104,11 +127,32 @@ func (s Set) Without(id ID) (Set, bool) {
 	s.bytes -= r.Bytes()
 	s.byID = s.byID.with(string(id[:]), func(*Binding) (*Binding, bool) { return nil, false })
 	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[compiledACL]) (tree[compiledACL], bool) {
-		rest := list.with(r.entry()+string(id[:]), func(compiledACL) (compiledACL, bool) { return compiledACL{}, false })
+		rest := list.with(r.entry()+string(id[:]), removeACL)
 		return rest, !rest.empty()
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, -1) })
+	if r.forGroup() {
+		s.ofGroups = s.ofGroups.with(byName, func(g groupACLs) (groupACLs, bool) {
+			return groupACLs{g.count - 1, g.list.with(string(id[:]), removeACL)}, g.count > 1
+		})
+	}
 	return s, true
+}
+
+func removeACL(compiledACL) (compiledACL, bool) { return compiledACL{}, false }
+
+func (r *Binding) forGroup() bool { return strings.HasPrefix(r.Principal, GroupType+":") }
+
+// DeniesGroups reports whether an ACL denies something to a group.
+func (s *Set) DeniesGroups() bool {
+	for acls := range s.ofGroups.values {
+		for h := range acls.list.values {
+			if h.denied != 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (n counts) plus(exact bool, more int) (counts, bool) {
@@ -149,7 +193,7 @@ func (s Set) All() iter.Seq2[ID, *Binding] {
 // hasACL reports whether any ACL matches the resource.
 func (s Set) hasACL(kind Resource, name string) (found bool) {
 	var buf [keyBytes]byte
-	key := append(append(buf[:0], byte(kind)), name...)
+	key := appendNameKey(buf[:0], kind, name)
 	s.byName.visitPrefixes(key, func(length int, n *counts) bool {
 		found = found || n.prefixed > 0 || n.exact > 0 && length == len(key)
 		return !found
