@@ -105,6 +105,12 @@ func DescribeHistory(ctx context.Context, cl *kgo.Client, broker int32, topic st
 	return callJSON[operations.History](ctx, Only{cl.Broker(int(broker))}, subject, &protocol.DescribeHistoryRequest{}, query)
 }
 
+// DescribeIdentity returns who the client is, and what it may do with a resource. The error matches ErrUnsupported if the broker
+// does not have the API.
+func DescribeIdentity(ctx context.Context, cl kmsg.Requestor, what operations.DescribeIdentity) (operations.Identity, error) {
+	return callJSON[operations.Identity](ctx, cl, "your identity", &protocol.DescribeIdentityRequest{}, what)
+}
+
 // Only sends requests to one broker, and retries them if the connection fails.
 type Only struct{ Broker *kgo.Broker }
 

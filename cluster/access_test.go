@@ -183,6 +183,7 @@ var everyAPI = map[int16]judged{
 	protocol.KeySchemaLog:        needs(action, noCluster),
 	protocol.KeyRestore:          needs(alterCluster, noCluster),
 	protocol.KeyDescribeUsage:    needs(describe, noCluster),
+	protocol.KeyDescribeIdentity: {},
 	protocol.KeyDescribeHistory:  needs(describe, noCluster),
 	protocol.KeyAlterBalancer:    needs(alterCluster, noCluster),
 	protocol.KeyDescribeStatus:   needs(describe, noCluster),

@@ -99,6 +99,7 @@ func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 		Kerberos: func(k *configs.Kerberos) (login.Acceptor, error) {
 			return kerberos.NewAcceptor(kerberos.Service(*k), replays, env.Clock.Now, n.logger)
 		},
+		SuperUsers: cfg.Broker.SuperUsers, NodePrincipals: env.NodePrincipals,
 		TokenSecret: cfg.Broker.Tokens.Secret, Logger: n.logger, Now: env.Clock.Now,
 	})
 	if err != nil {

@@ -30,6 +30,8 @@ func APIName(key int16) string {
 		return "SchemaLog"
 	case KeyRestore:
 		return "Restore"
+	case KeyDescribeIdentity:
+		return "DescribeIdentity"
 	case KeyDescribeHistory:
 		return "DescribeHistory"
 	case KeyDescribeTakeover:

@@ -1,12 +1,16 @@
 package protocol
 
 import (
+	"bytes"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol/flexible"
 )
 
-// Principal is the identity of a client. A broker sends it to the controller with each forwarded request.
+// Principal is the identity of a client.
 type Principal struct {
 	Type, Name string
 	// TokenAuthenticated is true if the client authenticated with a delegation token.
@@ -42,4 +46,41 @@ func ParsePrincipal(b []byte) (Principal, error) {
 		return Principal{}, fmt.Errorf("%w: principal: %w", ErrMalformed, err)
 	}
 	return Principal{Type: data.Type, Name: data.Name, TokenAuthenticated: data.TokenAuthenticated}, nil
+}
+
+// Sender is the client of a request that a broker forwards to the controller.
+type Sender struct {
+	Principal Principal
+	// Groups are those of the client's token, which ends at GroupsExpire.
+	Groups       []string
+	GroupsExpire time.Time
+}
+
+// withGroups is the version of a Sender that has groups. They are not in a tagged field, because a controller that skipped it would
+// ignore the ACLs that deny them. Kafka and kserver 0.9.0 refuse a version that they do not know.
+var withGroups = flexible.AppendInt16(nil, 10_000)
+
+// Append appends the RequestPrincipal of an Envelope. Without groups, that is the Principal in Kafka's form.
+func (s *Sender) Append(dst []byte) []byte {
+	if len(s.Groups) > 0 {
+		dst = flexible.AppendStrings(append(dst, withGroups...), s.Groups)
+		dst = flexible.AppendInt64(dst, s.GroupsExpire.UnixMilli())
+	}
+	return s.Principal.Append(dst)
+}
+
+// ParseSender reads what Sender.Append wrote.
+//
+// Errors: ErrMalformed.
+func ParseSender(b []byte) (s Sender, err error) {
+	if rest, ok := bytes.CutPrefix(b, withGroups); ok {
+		r := flexible.NewReader(rest)
+		s.Groups, s.GroupsExpire = r.Strings(), time.UnixMilli(r.Int64())
+		if r.Err() != nil {
+			return Sender{}, fmt.Errorf("%w: groups: %w", ErrMalformed, r.Err())
+		}
+		b = rest[len(rest)-r.Len():]
+	}
+	s.Principal, err = ParsePrincipal(b)
+	return s, err
 }

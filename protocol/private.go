@@ -11,6 +11,7 @@ import (
 // responses carry the types of package operations as JSON, so that a release can add fields without a
 // new version. LinkNodes, TakePoint and SchemaLog are for nodes only, and the last has the binary encoding of package schemalog.
 const (
+	KeyDescribeIdentity int16 = 111
 	KeyLinkNodes        int16 = 112
 	KeyReadLinkSource   int16 = 113
 	KeyAlterLink        int16 = 114
@@ -39,6 +40,7 @@ const MaxArgumentsBytes = 4 << 10
 var PrivateKeys = []int16{
 	KeyCheckRestore, KeySchemaLog, KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer,
 	KeyDescribeStatus, KeyAlterNodeState, KeyDescribeUsage, KeyTakePoint, KeyLinkNodes, KeyReadLinkSource, KeyAlterLink, KeyDescribeLinks,
+	KeyDescribeIdentity,
 }
 
 // IsPrivate reports whether key is in PrivateKeys.
@@ -46,6 +48,8 @@ func IsPrivate(key int16) bool { return slices.Contains(PrivateKeys, key) }
 
 // The messages of the private APIs.
 type (
+	DescribeIdentityRequest  = PrivateRequest[describeIdentity]
+	DescribeIdentityResponse = PrivateResponse[describeIdentity]
 	LinkNodesRequest         = PrivateRequest[linkNodes]
 	LinkNodesResponse        = PrivateResponse[linkNodes]
 	ReadLinkSourceRequest    = PrivateRequest[readLinkSource]
@@ -82,6 +86,7 @@ type (
 type PrivateAPI interface{ key() int16 }
 
 type (
+	describeIdentity struct{}
 	linkNodes        struct{}
 	readLinkSource   struct{}
 	alterLink        struct{}
@@ -99,6 +104,7 @@ type (
 	alterNodeState   struct{}
 )
 
+func (describeIdentity) key() int16 { return KeyDescribeIdentity }
 func (linkNodes) key() int16        { return KeyLinkNodes }
 func (readLinkSource) key() int16   { return KeyReadLinkSource }
 func (alterLink) key() int16        { return KeyAlterLink }

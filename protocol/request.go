@@ -175,6 +175,8 @@ func NewRequest(key, version int16) kmsg.Request {
 		return &SchemaLogRequest{}
 	case KeyRestore:
 		return &RestoreRequest{}
+	case KeyDescribeIdentity:
+		return &DescribeIdentityRequest{}
 	case KeyDescribeHistory:
 		return &DescribeHistoryRequest{}
 	case KeyDescribeTakeover:

@@ -112,6 +112,7 @@ var shapes = [...]shape{
 	{92, 0, 0, 0, `s [{s}]`},         // DeleteShareGroupOffsets
 	{93, 0, 0, 0, `s s i {[{s [{s b [s] s [s] [s]}]}] [{{s b [s] s [s] [s]} {s b [s] s [s] [s]}}]}`}, // StreamsGroupTopologyDescriptionUpdate
 	{94, 0, 0, 0, `i`}, // UnregisterController
+	{KeyDescribeIdentity, 0, 0, 0, `y`},
 	{KeyLinkNodes, 0, 0, 0, `y`},
 	{KeyReadLinkSource, 0, 0, 0, `y`},
 	{KeyAlterLink, 0, 0, 0, `y`},

@@ -14,6 +14,8 @@ import (
 type Caller struct {
 	// Principal has the form User:name. Without a login it is User:ANONYMOUS.
 	Principal string
+	// Groups are those of the caller's token, or nil.
+	Groups *acl.Groups
 	// Address is the peer of the TCP connection. Headers such as X-Forwarded-For are not trusted.
 	Address netip.Addr
 	// Mechanism is the SASL mechanism that has accepted the credentials, if one has.

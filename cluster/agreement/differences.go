@@ -70,9 +70,12 @@ func differences(image *metadata.MetadataImage) (found []operations.Difference) 
 
 // needed reports whether a broker without a key serves its clients wrongly.
 func needed(image *metadata.MetadataImage, key string) bool {
-	if key == configs.RemoteURL {
+	switch key {
+	case configs.RemoteURL:
 		_, found := image.TopicWith(configs.Tiered)
 		return found
+	case configs.GroupsClaim:
+		return image.ACLs().DeniesGroups()
 	}
 	return key == configs.AuthorizerClass && image.ACLs().Len() > 0
 }
@@ -104,7 +107,13 @@ func CheckEnforces(image *metadata.MetadataImage, id int32) error {
 
 // permits reports whether a value allows what another value of its key may deny.
 func permits(key, value string) bool {
-	return (key == configs.AuthorizerClass && value == "") || (key == configs.AllowEveryone && value == "true")
+	switch key {
+	case configs.AuthorizerClass, configs.GroupsClaim:
+		return value == ""
+	case configs.AllowEveryone:
+		return value == "true"
+	}
+	return false
 }
 
 // CheckReplacement returns an error if a node takes the place of a registered broker with none of its log directories, and would

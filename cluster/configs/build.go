@@ -63,6 +63,7 @@ func (p *parser) build() *Broker {
 	p.buildMetrics(&b.Metrics, &b.Network)
 	b.SuperUsers = p.buildSuperUsers()
 	b.Authorizer = p.buildAuthorizer(b.SuperUsers)
+	p.checkGroups(b)
 	p.buildHTTP(b)
 	b.Audit = Audit{File: p.text("audit.log"), MaxBytes: p.long("audit.log.max.bytes")}
 	p.checkRelations()

@@ -98,6 +98,9 @@ var kserverKeys = []*Def{
 		"Names of the client listeners through which the console may connect. If none of them takes passwords and one needs no "+
 			"authentication, everyone who can reach the console has the permissions of User:ANONYMOUS. Empty means all client listeners, "+
 			"and anonymous users only if no listener needs authentication."),
+	own(String, GroupsClaim, "", claimPath{},
+		"Claim of an OAuth token that lists the user's groups, such as groups or realm_access.roles. ACLs and super.users "+
+			"can then name Group:NAME. Empty means that nobody has groups."),
 	own(List, "console.hosts", "", emptyable(),
 		"Additional host names that browsers may use to reach the console or the schema registry, separated by commas, such as the name of a reverse proxy. IP addresses, localhost, this machine's names and the hosts in advertised.listeners are always allowed."),
 	own(List, "schema.registry.listeners", "", emptyable(),

@@ -19,7 +19,7 @@ var permissionKeys = []*Def{
 // so DescribeBroker omits them.
 var authorizerTable = newTable([]*Def{
 	obeyed(String, "super.users", "", notNull{}, ReadOnly,
-		"Principals that are allowed every operation, as Type:Name separated by semicolons: User:admin;User:broker. Include the principals that brokers and controllers use to connect to each other."),
+		"Principals that are allowed every operation, as Type:Name separated by semicolons: User:admin;User:broker;Group:platform. Include the principals that brokers and controllers use to connect to each other."),
 	obeyed(Boolean, "allow.everyone.if.no.acl.found", "false", nil, ReadOnly,
 		"Whether all principals are allowed every operation on a resource that has no ACL."),
 })

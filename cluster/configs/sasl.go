@@ -162,6 +162,7 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 		}
 	case name == sasl.OAuthBearer:
 		m.OAuth = p.buildOAuth(s, jaas)
+		m.OAuth.GroupsClaim = s.text(GroupsClaim)
 	case name == sasl.GSSAPI:
 		m.Kerberos = p.buildKerberos(s, jaas.JAAS)
 	case !jaas.DelegationToken():

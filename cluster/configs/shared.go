@@ -15,7 +15,7 @@ const (
 	AllowEveryone     = "allow.everyone.if.no.acl.found"
 )
 
-var sharedKeys = []string{OffsetsRetention, RemoteGracePeriod, BackupRetention, RemoteURL, AuthorizerClass, AllowEveryone}
+var sharedKeys = []string{OffsetsRetention, RemoteGracePeriod, BackupRetention, RemoteURL, AuthorizerClass, AllowEveryone, GroupsClaim}
 
 // SharedSettings returns the values of those static settings that have an effect on this broker, each in one spelling.
 func (b *Broker) SharedSettings() map[string]string {
@@ -31,6 +31,9 @@ func (b *Broker) SharedSettings() map[string]string {
 	}
 	if b.Authorizer != nil {
 		s[AuthorizerClass], s[AllowEveryone] = standardAuthorizer, fmt.Sprint(b.Authorizer.Open)
+		if claims := b.Network.GroupsClaims(); claims != nil {
+			s[GroupsClaim] = strings.Join(claims, ",")
+		}
 	}
 	return s
 }

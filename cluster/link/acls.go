@@ -28,7 +28,9 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, c *catalog, 
 	l.noteUnseen(listed, c, s)
 	noteUncovered(listed, s)
 	weight := func(c metadata.ACLChange) int { return chunkBytes/recordsPerChange + c.Bytes() }
-	for _, change.ACLs = range chunks(l.withhold(l.planACLs(listed, s), noteUntranslated(listed, s), s), chunkBytes, weight) {
+	hasGroups := l.m.cfg.Settings().Network.HasGroups()
+	changes := l.withhold(l.planACLs(listed, s), noteUntranslated(listed, hasGroups, s), s)
+	for _, change.ACLs = range chunks(changes, chunkBytes, weight) {
 		if _, err := l.m.change(t, &change); err != nil {
 			return fmt.Errorf("cannot copy the ACLs: %w (--acls=false does without them)", err)
 		}
@@ -73,9 +75,9 @@ func noteUncovered(listed map[acl.Binding]bool, s *survey) {
 }
 
 // noteUntranslated names the ACLs that cannot be translated. It returns those that deny.
-func noteUntranslated(listed map[acl.Binding]bool, s *survey) (denials []acl.Binding) {
+func noteUntranslated(listed map[acl.Binding]bool, hasGroups bool, s *survey) (denials []acl.Binding) {
 	for _, b := range slices.SortedFunc(maps.Keys(listed), acl.Binding.Compare) {
-		switch reason := untranslatable(&b); {
+		switch reason := untranslatable(&b, hasGroups); {
 		case reason == "":
 		case b.Permission == acl.Deny:
 			denials, s.aclsDiffer = append(denials, b), true

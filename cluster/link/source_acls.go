@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/configs"
 	"kserver/internal/lazy"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -66,12 +67,16 @@ func translateACL(b acl.Binding) acl.Binding {
 	return b
 }
 
-// untranslatable says why an ACL may mean more at the source than it does here, or returns "".
-func untranslatable(b *acl.Binding) string {
+// untranslatable says why an ACL may mean more at the source than it does here, or returns "". hasGroups says that the clients of
+// this cluster get groups from their tokens.
+func untranslatable(b *acl.Binding, hasGroups bool) string {
+	forGroup := strings.HasPrefix(b.Principal, acl.GroupType+":")
 	noTopicHasIt := b.Resource == acl.Topic && !topicName().MatchString(b.Name)
 	switch {
-	case !strings.HasPrefix(b.Principal, "User:"):
-		return "this cluster knows only users, and no roles or groups of them"
+	case forGroup && !hasGroups:
+		return "this cluster knows no groups of users without " + configs.GroupsClaim
+	case !forGroup && !strings.HasPrefix(b.Principal, "User:"):
+		return "this cluster knows only users and their groups, and no roles"
 	case noTopicHasIt || expressions().MatchString(b.Principal) || expressions().MatchString(b.Name):
 		return "it seems to have a regular expression, which is plain text here"
 	}
@@ -81,8 +86,9 @@ func untranslatable(b *acl.Binding) string {
 // mayNarrow reports whether a denial that is untranslatable may apply to a user and a name that a permission allows.
 func mayNarrow(denial, allowed *acl.Binding) bool {
 	const everyone = "User:" + acl.Wildcard
-	oneUser := denial.Principal != everyone && untranslatable(&acl.Binding{Principal: denial.Principal}) == ""
-	if denial.Resource != allowed.Resource || (oneUser && allowed.Principal != denial.Principal && allowed.Principal != everyone) {
+	oneUser := denial.Principal != everyone && untranslatable(&acl.Binding{Principal: denial.Principal}, false) == ""
+	anotherUser := allowed.Principal != denial.Principal && allowed.Principal != everyone && strings.HasPrefix(allowed.Principal, "User:")
+	if denial.Resource != allowed.Resource || (oneUser && anotherUser) {
 		return false
 	}
 	start := plainStart().FindString(denial.Name)

@@ -34,7 +34,9 @@ type DelegationToken struct {
 	// it. These and Renewers have the form Type:Name.
 	Owner, Requester string
 	Renewers         []string
-	Issued           int64
+	// Groups are those that the owner's OAuth token named. Max is then no later than that token's end.
+	Groups []string
+	Issued int64
 	// Expires is the expiry time. Renewals can extend it up to Max.
 	Expires, Max int64
 }

@@ -75,14 +75,26 @@ func (r *DelegationTokenRecord) kind() (recordType, int16) { return typeDelegati
 func (r *DelegationTokenRecord) appendFields(dst []byte) []byte {
 	dst = flexible.AppendStrings(flexible.AppendString(flexible.AppendString(dst, r.Owner), r.Requester), r.Renewers)
 	dst = flexible.AppendInt64(flexible.AppendInt64(flexible.AppendInt64(dst, r.Issued), r.Max), r.Expires)
-	return flexible.NoTags(flexible.AppendString(dst, r.ID))
+	var tags flexible.TagWriter
+	if len(r.Groups) > 0 {
+		tags.Add(tokenGroupsTag, flexible.AppendStrings(nil, r.Groups))
+	}
+	return tags.AppendTo(flexible.AppendString(dst, r.ID))
 }
+
+// tokenGroupsTag is the tagged field of DelegationToken.Groups. Kafka skips it.
+const tokenGroupsTag = 10_000
 
 func readDelegationToken(r *flexible.Reader, _ int16) Record {
 	out := &DelegationTokenRecord{DelegationToken{
 		Owner: r.String(), Requester: r.String(), Renewers: r.Strings(), Issued: r.Int64(), Max: r.Int64(), Expires: r.Int64(), ID: r.String(),
 	}}
-	r.Tags(nil)
+	r.Tags(func(tag uint64, f *flexible.Reader) bool {
+		if tag == tokenGroupsTag {
+			out.Groups = f.Strings()
+		}
+		return tag == tokenGroupsTag
+	})
 	return out
 }
 

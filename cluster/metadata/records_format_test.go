@@ -45,7 +45,8 @@ func allRecords() []Record {
 		&ClientQuotaRecord{QuotaEntity{IP: QuotaName{Set: true, Name: "::1"}}, "k", 0, true},
 		&UserScramCredentialRecord{ScramCredential{"u", 1, []byte{1}, []byte{2}, []byte{3}, 4096}},
 		&RemoveUserScramCredentialRecord{"u", 1},
-		&DelegationTokenRecord{DelegationToken{"id", "User:a", "User:b", []string{"User:c"}, 1, 2, 3}},
+		&DelegationTokenRecord{DelegationToken{"id", "User:a", "User:b", []string{"User:c"}, nil, 1, 2, 3}},
+		&DelegationTokenRecord{DelegationToken{"id", "User:a", "User:a", []string{"User:c"}, []string{"shop", "a,b"}, 1, 2, 3}},
 		&RemoveDelegationTokenRecord{"id"},
 		&AccessControlEntryRecord{UUID{4}, acl.Binding{
 			Resource: acl.Topic, Name: "t", Pattern: acl.Prefixed, Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Deny,

@@ -19,9 +19,9 @@ type Difference struct {
 	OtherValue string `json:"other_value"`
 	// HeldBack means that the node is a new broker, which gets no replicas unasked.
 	HeldBack bool `json:"held_back"`
-	// Serious differences make the cluster unhealthy: those of such a broker, a large clock skew, a missing authorizer or bucket
-	// that the cluster uses, and a retention that a stopped broker decides. Other settings may be in a rolling change, which must
-	// be able to continue.
+	// Serious differences make the cluster unhealthy: those of such a broker, a large clock skew, a missing authorizer, claim of
+	// groups or bucket that the cluster needs, and a retention that a stopped broker decides. Other settings may be in a rolling change,
+	// which must be able to continue.
 	Serious bool `json:"serious"`
 	// Overruled is set if the value of one of the two nodes does not apply.
 	Overruled *Overruled `json:"overruled,omitempty"`

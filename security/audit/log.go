@@ -20,8 +20,10 @@ const (
 type Event struct {
 	Event     string `json:"event"`
 	Principal string `json:"principal"`
-	Address   string `json:"address"`
-	Listener  string `json:"listener,omitempty"`
+	// Groups is the array of the principal's groups, if it has any.
+	Groups   JSON   `json:"groups,omitempty"`
+	Address  string `json:"address"`
+	Listener string `json:"listener,omitempty"`
 	// Request is the API name, and Mechanism is the authentication mechanism.
 	Request   string `json:"request,omitempty"`
 	Mechanism string `json:"mechanism,omitempty"`
@@ -34,6 +36,18 @@ type Event struct {
 	OldOffsets string `json:"old_offsets,omitempty"`
 	// Result is the name of Kafka's error code, NONE for a success.
 	Result string `json:"result"`
+}
+
+// JSON is a value that is already encoded. Unlike a slice, it lets events be compared.
+type JSON string
+
+// MarshalJSON implements json.Marshaler.
+func (j JSON) MarshalJSON() ([]byte, error) { return []byte(j), nil }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (j *JSON) UnmarshalJSON(text []byte) error {
+	*j = JSON(text)
+	return nil
 }
 
 // allowance returns how much of a capacity the event may use. Any client can cause failures at will,

@@ -33,6 +33,8 @@ type Refuser interface {
 // Identity is an authenticated user.
 type Identity struct {
 	User string
+	// Groups are those that a token names. They end at Expires.
+	Groups []string
 	// Token is true if the client authenticated with a delegation token.
 	Token bool
 	// ScramName is the user name or token id of a SCRAM login, and "" for other mechanisms.
@@ -62,8 +64,8 @@ func (r *Refusal) Error() string { return r.Reason }
 // Refuse returns a Refusal whose reason is only logged.
 func Refuse(format string, args ...any) error { return &Refusal{Reason: fmt.Sprintf(format, args...)} }
 
-// refusePublicly returns a Refusal whose reason is also sent to the client.
-func refusePublicly(format string, args ...any) error {
+// RefusePublicly returns a Refusal whose reason is also sent to the client.
+func RefusePublicly(format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)
 	return &Refusal{Public: text, Reason: text}
 }

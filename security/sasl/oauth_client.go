@@ -80,9 +80,24 @@ func (c tokenClient) Authenticate(ctx context.Context, host string) (Session, []
 func (c tokenClient) Challenge(response []byte) (done bool, next []byte, err error) {
 	if len(response) > 0 {
 		c.refused()
+		if reason := DescribeTokenError(response); reason != "" {
+			return false, nil, fmt.Errorf("the broker refused the token: %.500q", reason)
+		}
 		return false, nil, fmt.Errorf("the broker refused the token, and its log says why: %.200q", response)
 	}
 	return true, nil, nil
+}
+
+// CurrentToken returns the token that a client has now, without waiting for a provider. It is "" for another mechanism.
+func CurrentToken(c Client) (string, error) {
+	t, ok := c.(tokenClient)
+	if !ok {
+		return "", nil
+	}
+	if cache, ok := t.tokens.(*tokenCache); ok {
+		return cache.current()
+	}
+	return t.get(context.Background())
 }
 
 // tokenFile is a file with a token, which another program renews.

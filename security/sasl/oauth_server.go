@@ -1,13 +1,15 @@
 package sasl
 
 import (
+	"encoding/json"
 	"errors"
 	"strings"
 
 	"kserver/internal/lazy"
 )
 
-// TokenVerifier verifies a token and returns its user and expiry time. Its errors are only logged.
+// TokenVerifier verifies a token and returns its user, groups and expiry time. The client learns only the Public text
+// of a *Refusal; other errors are only logged.
 type TokenVerifier interface {
 	Verify(token string) (Identity, error)
 }
@@ -54,11 +56,33 @@ func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
 		return nil, nil, err
 	}
 	if err != nil {
-		s.refusal = &Refusal{Public: `{"status":"invalid_token"}`, Reason: err.Error()}
+		s.refusal = &Refusal{Public: invalidToken(err), Reason: err.Error()}
 		return []byte(s.refusal.Public), nil, nil
 	}
 	if id, ok := plainName(m[1]); !ok || id != "" && id != identity.User {
-		return nil, nil, refusePublicly("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", id, identity.User)
+		return nil, nil, RefusePublicly("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", id, identity.User)
 	}
 	return []byte{}, &identity, nil
+}
+
+// tokenError is the response to a token that is refused (RFC 7628, section 3.2.2).
+type tokenError struct {
+	Status      string `json:"status"`
+	Description string `json:"error_description,omitempty"`
+}
+
+func invalidToken(err error) string {
+	e := tokenError{Status: "invalid_token"}
+	if refusal, ok := errors.AsType[*Refusal](err); ok {
+		e.Description = refusal.Public
+	}
+	text, _ := json.Marshal(e) // strings cannot fail
+	return string(text)
+}
+
+// DescribeTokenError returns the reason in a broker's response to a token, or "" if the broker has withheld it.
+func DescribeTokenError(response []byte) string {
+	var e tokenError
+	_ = json.Unmarshal(response, &e) // any other response has no description
+	return e.Description
 }

@@ -25,6 +25,8 @@ type OAuthConfig struct {
 	ClockSkew time.Duration
 	// ScopeClaim and SubClaim are the names of the claims with the scope and the user; default "scope" and "sub".
 	ScopeClaim, SubClaim string
+	// GroupsClaim is the name or the dotted path of the claim with the groups. If it is "", no token has groups.
+	GroupsClaim string
 	// RequiredScope must be in the token's scope.
 	RequiredScope []string
 	// Now returns the current time. The default is time.Now.
@@ -99,7 +101,13 @@ func (v *verifier) Verify(token string) (Identity, error) {
 			return Identity{}, fmt.Errorf("the scope %q does not include %q", scope, s)
 		}
 	}
-	return Identity{User: strings.TrimSpace(user), Expires: expires}, nil
+	who := Identity{User: strings.TrimSpace(user), Expires: expires}
+	if v.GroupsClaim != "" {
+		if who.Groups, err = groupsIn(claims, v.GroupsClaim); err != nil {
+			return Identity{}, RefusePublicly("the groups of %s are unknown, because the claim %s %v", who.User, v.GroupsClaim, err)
+		}
+	}
+	return who, nil
 }
 
 // checkAudience refuses a token that was issued for another service (RFC 7519, section 4.1.3).

@@ -37,20 +37,20 @@ func NewPlain(p Passwords) Exchange { return plainServer{p} }
 func (s plainServer) Next(message []byte) ([]byte, *Identity, error) {
 	parts := bytes.SplitN(message, []byte{0}, 4)
 	if len(parts) != 3 {
-		return nil, nil, refusePublicly("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts))
+		return nil, nil, RefusePublicly("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts))
 	}
 	authzid, user, password := parts[0], parts[1], parts[2]
 	switch {
 	case len(user) == 0:
-		return nil, nil, refusePublicly("Authentication failed: username not specified")
+		return nil, nil, RefusePublicly("Authentication failed: username not specified")
 	case !utf8.Valid(message):
-		return nil, nil, refusePublicly("Authentication failed: username or password is not UTF-8")
+		return nil, nil, RefusePublicly("Authentication failed: username or password is not UTF-8")
 	case len(password) == 0:
-		return nil, nil, refusePublicly("Authentication failed for user %s: password not specified", user)
+		return nil, nil, RefusePublicly("Authentication failed for user %s: password not specified", user)
 	case !s.passwords.check(user, password):
-		return nil, nil, refusePublicly("Authentication failed for user %s: Invalid username or password", user)
+		return nil, nil, RefusePublicly("Authentication failed for user %s: Invalid username or password", user)
 	case len(authzid) > 0 && !bytes.Equal(authzid, user):
-		return nil, nil, refusePublicly("Authentication failed for user %s: Client requested an authorization id that is different from username", user)
+		return nil, nil, RefusePublicly("Authentication failed for user %s: Client requested an authorization id that is different from username", user)
 	}
 	return []byte{}, &Identity{User: string(user)}, nil
 }

@@ -3,6 +3,7 @@ package sasl
 import (
 	"encoding/base64"
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -49,9 +50,9 @@ func (u users) User(m ScramMechanism, name string) (ScramCredential, bool) {
 	return c, ok
 }
 
-func (u users) Token(m ScramMechanism, id string) (ScramCredential, string, time.Time, bool) {
+func (u users) Token(m ScramMechanism, id string) (ScramCredential, Identity, bool) {
 	c, ok := u.User(m, "token:"+id)
-	return c, "owner", time.Unix(1e9, 0), ok
+	return c, Identity{User: "owner", Expires: time.Unix(1e9, 0)}, ok
 }
 
 func newUsers(t *testing.T) users {
@@ -92,7 +93,7 @@ func TestClientsLogIn(t *testing.T) {
 		if s, ok := c.server.(*scramServer); ok {
 			c.want.Salt, c.want.StoredKey = string(s.credential.Salt), string(s.credential.StoredKey)
 		}
-		if err != nil || *who != c.want {
+		if err != nil || !reflect.DeepEqual(*who, c.want) {
 			t.Errorf("%s: %+v, %v, want %+v", c.name, who, err, c.want)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"kserver/internal/lazy"
@@ -17,9 +16,9 @@ type Credentials interface {
 	// User returns a user's credential. For an unknown user, ok is false and the credential is a
 	// Decoy.
 	User(m ScramMechanism, name string) (c ScramCredential, ok bool)
-	// Token returns the credential, owner and expiry time of a delegation token. For an unknown token,
-	// ok is false and the credential is a Decoy.
-	Token(m ScramMechanism, id string) (c ScramCredential, owner string, expires time.Time, ok bool)
+	// Token returns the credential of a delegation token, and its owner's User, Groups and Expires. For an unknown
+	// token, ok is false and the credential is a Decoy.
+	Token(m ScramMechanism, id string) (c ScramCredential, owner Identity, ok bool)
 }
 
 // scramServer is the server's side of SCRAM (RFC 5802), with the extension of KIP-48 for delegation tokens.
@@ -71,14 +70,16 @@ func (s *scramServer) first(message string) ([]byte, error) {
 		return nil, Refuse("the name %q is not encoded as RFC 5802 requires", name)
 	}
 	if id, ok := plainName(authzid); !ok || id != "" && id != user {
-		return nil, refusePublicly("Authentication failed: Client requested an authorization id that is different from username")
+		return nil, RefusePublicly("Authentication failed: Client requested an authorization id that is different from username")
 	}
-	s.identity = Identity{User: user, ScramName: user, Token: strings.Contains(strings.ToLower(extensions)+",", ",tokenauth=true,")}
-	if s.identity.Token {
-		s.credential, s.identity.User, s.identity.Expires, s.exists = s.credentials.Token(s.mechanism, user)
+	if strings.Contains(strings.ToLower(extensions)+",", ",tokenauth=true,") {
+		s.credential, s.identity, s.exists = s.credentials.Token(s.mechanism, user)
+		s.identity.Token = true
 	} else {
 		s.credential, s.exists = s.credentials.User(s.mechanism, user)
+		s.identity.User = user
 	}
+	s.identity.ScramName = user
 	s.ownNonce, s.fullNonce = nonce, nonce+s.nonce()
 	response := fmt.Sprintf("r=%s,s=%s,i=%d", s.fullNonce, base64.StdEncoding.EncodeToString(s.credential.Salt), s.credential.Iterations)
 	s.begin = bare + "," + response + ","

@@ -59,9 +59,9 @@ var BareToken = &API{
 	},
 }
 
-// loggedIn sets the client's principal once authentication is complete.
+// loggedIn sets the client's principal and groups once authentication is complete.
 func (c *Client) loggedIn() {
 	if c.Login.Done() {
-		c.Principal = c.Login.Principal()
+		c.Principal, c.Groups = c.Login.Principal(), c.Login.Groups()
 	}
 }

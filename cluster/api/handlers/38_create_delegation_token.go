@@ -14,7 +14,7 @@ import (
 // Creates a token for the client or for another owner; the latter requires the CreateTokens
 // permission on that user. Anonymous and token-authenticated clients get
 // DELEGATION_TOKEN_REQUEST_NOT_ALLOWED. If delegation.token.secret.key is not set, the result is
-// DELEGATION_TOKEN_AUTH_DISABLED.
+// DELEGATION_TOKEN_AUTH_DISABLED. If the client has groups, the token ends with them, and its own token has them too.
 // v2 flexible · v3 owner and requester (KIP-373).
 func handle38CreateDelegationToken(b *Broker, r *Request) {
 	var req kmsg.CreateDelegationTokenRequest
@@ -34,7 +34,13 @@ func handle38CreateDelegationToken(b *Broker, r *Request) {
 		respond(metadata.DelegationToken{}, &protocol.Error{Code: protocol.DelegationTokenRequestNotAllowed})
 		return
 	}
-	wanted := controller.NewToken{Owner: owner.String(), Requester: requester.String(), MaxLifetime: tokenMillis(req.MaxLifetimeMillis)}
+	wanted := controller.NewToken{
+		Owner: owner.String(), Requester: requester.String(), MaxLifetime: tokenMillis(req.MaxLifetimeMillis),
+		NotAfter: r.Client.Groups.Expires(),
+	}
+	if _, user := splitPrincipal(owner.String()); user == requester.Name { // a token logs in as a user, whatever its owner's type
+		wanted.Groups = r.Client.Groups.Names()
+	}
 	for _, renewer := range req.Renewers {
 		if renewer.PrincipalType != protocol.UserType {
 			respond(metadata.DelegationToken{}, &protocol.Error{Code: protocol.InvalidPrincipalType})

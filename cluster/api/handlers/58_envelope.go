@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol"
+	"kserver/security/acl"
 )
 
 // changeTag is the tagged field of an Envelope response that holds the offset of the last metadata
@@ -20,7 +21,7 @@ const forwarderTag = 10001
 // Envelope (key 58), version 0 (KIP-590).
 //
 // Forwards a client's request from a broker to the active controller, unchanged, with the client's
-// principal and address. The response wraps the response for the client. NOT_CONTROLLER, also
+// principal, groups and address. The response wraps the response for the client. NOT_CONTROLLER, also
 // anywhere in the wrapped response, makes the broker try the next controller. A request that is
 // malformed or cannot be forwarded gets INVALID_REQUEST.
 func handle58Envelope(b *Broker, r *Request) {
@@ -34,20 +35,20 @@ func handle58Envelope(b *Broker, r *Request) {
 		r.Reply(resp)
 	}
 	h, body, err := protocol.ParseRequestHeader(req.RequestData)
-	principal, principalErr := protocol.ParsePrincipal(req.RequestPrincipal)
+	sender, senderErr := protocol.ParseSender(req.RequestPrincipal)
 	address, isAddress := netip.AddrFromSlice(req.ClientHostAddress)
 	api := Lookup(h.Key)
 	switch {
 	case !b.Control.Leads():
 		refuse(protocol.NotController)
 		return
-	case err != nil || principalErr != nil || !isAddress || api == nil || !api.Controller || api.From&Clients == 0 || !api.Serves(h.Version):
+	case err != nil || senderErr != nil || !isAddress || api == nil || !api.Controller || api.From&Clients == 0 || !api.Serves(h.Version):
 		refuse(protocol.InvalidRequest)
 		return
 	}
 	client := &Client{
 		Addr: netip.AddrPortFrom(address, 0), Host: "/" + address.Unmap().String(), Listener: r.Client.Listener,
-		From: r.Client.From, Principal: principal,
+		From: r.Client.From, Principal: sender.Principal, Groups: acl.NewGroups(sender.Groups, sender.GroupsExpire),
 	}
 	inner := NewRequest(h, body, client, r.w, r.Logger)
 	inner.Metrics, inner.async, inner.forwarder = r.Metrics, true, anyBroker

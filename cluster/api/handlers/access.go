@@ -90,7 +90,7 @@ func (r *Request) permitted(kind acl.Resource, name string) acl.Operations {
 func (r *Request) requester() acl.Requester {
 	p := &r.Client.Principal
 	_, origin := acl.SplitOrigin(r.ClientIDString())
-	return acl.Requester{Type: p.Type, Name: p.Name, Host: r.Client.Addr.Addr().Unmap().WithZone(""), Origin: origin}
+	return acl.Requester{Type: p.Type, Name: p.Name, Groups: r.Client.Groups, Host: r.Client.Addr.Addr().Unmap().WithZone(""), Origin: origin}
 }
 
 // maySee reports whether an operation is allowed, without auditing a denial. Use it for resources

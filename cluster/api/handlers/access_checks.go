@@ -83,26 +83,31 @@ func byLookup(*Request, kmsg.Request) kmsg.Response { return nil }
 func failed(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	resp := req.ResponseKind()
 	reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").SetInt(int64(code))
-	setDefaultMessages(reflect.ValueOf(resp).Elem())
+	setMessages(reflect.ValueOf(resp).Elem(), code.Message())
 	return resp
 }
 
 // refused is like Refusal, but also sets the error messages.
 func refused(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
+	return refusedWith(req, code, code.Message())
+}
+
+// refusedWith is like refused, with another message than the code's own.
+func refusedWith(req kmsg.Request, code protocol.ErrorCode, message string) kmsg.Response {
 	resp := Refusal(req, code)
-	setDefaultMessages(reflect.ValueOf(resp).Elem())
+	setMessages(reflect.ValueOf(resp).Elem(), message)
 	return resp
 }
 
-// setDefaultMessages sets the default message for each error in a response that has a message field.
-func setDefaultMessages(v reflect.Value) {
+// setMessages sets the message for each error in a response that has a message field.
+func setMessages(v reflect.Value, text string) {
 	if message, code := v.FieldByName("ErrorMessage"), v.FieldByName("ErrorCode"); message.IsValid() && code.IsValid() && code.Int() != 0 {
-		message.Set(reflect.ValueOf(new(protocol.ErrorCode(code.Int()).Message())))
+		message.Set(reflect.ValueOf(&text))
 	}
 	for i := range v.NumField() {
 		if f := v.Field(i); f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct {
 			for j := range f.Len() {
-				setDefaultMessages(f.Index(j))
+				setMessages(f.Index(j), text)
 			}
 		}
 	}

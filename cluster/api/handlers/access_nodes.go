@@ -78,7 +78,7 @@ func (r *Request) mayReadSecrets(b *Broker) bool {
 		return false
 	case r.Client.Listener != b.Configs.Network.InterBroker && r.anyoneMayChangeLogins(b):
 		return false
-	case slices.Contains(b.Configs.SuperUsers, acl.Principal{Type: p.Type, Name: p.Name}):
+	case (&acl.Authorizer{SuperUsers: b.Configs.SuperUsers}).IsSuperUser(&caller): // also without an authorizer
 		return true
 	case b.NodePrincipals != nil && slices.Contains(b.NodePrincipals(), p.String()):
 		return true

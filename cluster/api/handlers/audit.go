@@ -19,7 +19,7 @@ import (
 func (r *Request) event(kind string) audit.Event {
 	return audit.Event{
 		Event: kind, Principal: r.Client.Principal.String(), Address: r.Client.Addr.Addr().Unmap().String(), Listener: r.Client.Listener,
-		Request: protocol.APIName(r.Key),
+		Groups: audit.JSON(r.Client.Groups.JSON()), Request: protocol.APIName(r.Key),
 	}
 }
 

@@ -11,6 +11,9 @@ import (
 	"kserver/protocol"
 )
 
+// groupsUnknown is the message for a client if the controller cannot read a protocol.Sender with groups.
+const groupsUnknown = "The active controller cannot apply the ACLs of your groups: it must run kserver 0.10.0 or later."
+
 // forward sends a client's request to the active controller. It responds once this broker's own
 // metadata includes the change, so that the client's next request sees it.
 func forward(b *Broker, r *Request) {
@@ -24,7 +27,8 @@ func forward(b *Broker, r *Request) {
 	}
 	envelope := kmsg.NewPtrEnvelopeRequest()
 	envelope.RequestData = append(protocol.AppendRequestHeader(nil, r.RequestHeader), r.Body...)
-	envelope.RequestPrincipal = r.Client.Principal.Append(nil)
+	sender := protocol.Sender{Principal: r.Client.Principal, Groups: r.Client.Groups.Names(), GroupsExpire: r.Client.Groups.Expires()}
+	envelope.RequestPrincipal = sender.Append(nil)
 	envelope.ClientHostAddress = r.Client.Addr.Addr().Unmap().AsSlice()
 	envelope.UnknownTags.Set(forwarderTag, binary.BigEndian.AppendUint32(nil, uint32(b.Configs.NodeID)))
 	r.Async()
@@ -34,7 +38,12 @@ func forward(b *Broker, r *Request) {
 			return
 		}
 		e := response.(*kmsg.EnvelopeResponse)
-		if protocol.IsPrivate(r.Key) && protocol.ErrorCode(e.ErrorCode) == protocol.InvalidRequest { // it does not know the API
+		code := protocol.ErrorCode(e.ErrorCode)
+		if sender.Groups != nil && (code == protocol.InvalidRequest || code == protocol.PrincipalDeserializationFailure) {
+			r.Reply(refusedWith(req, protocol.InvalidRequest, groupsUnknown))
+			return
+		}
+		if protocol.IsPrivate(r.Key) && code == protocol.InvalidRequest { // it does not know the API
 			r.Reply(refused(req, protocol.UnsupportedVersion))
 			return
 		}

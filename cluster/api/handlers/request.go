@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/api/usage"
 	"kserver/engine"
 	"kserver/protocol"
+	"kserver/security/acl"
 )
 
 // Responder is implemented by package front for each request. It collects the bytes of the response
@@ -66,6 +67,8 @@ type Client struct {
 	From     Audience // the kind of that listener
 	// Principal is the client's identity. It is Anonymous until the client authenticates.
 	Principal protocol.Principal
+	// Groups are those of the client's token, or nil. A re-authentication replaces them while no other request is in progress.
+	Groups *acl.Groups
 	// Own is set for this node's own requests, which skip authorization.
 	Own bool
 	// Login is the SASL session. It is nil on listeners without SASL.

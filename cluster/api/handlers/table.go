@@ -214,6 +214,7 @@ var table = []API{
 	{Key: protocol.KeyCheckRestore, Min: 0, Max: 0, From: Clients, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle118CheckRestore},
 	{Key: protocol.KeySchemaLog, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle119SchemaLog},
 	{Key: protocol.KeyRestore, Min: 0, Max: 0, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker, Estimate: decoded, Handle: handle120Restore},
+	{Key: protocol.KeyDescribeIdentity, Min: 0, Max: 0, From: Clients, Mode: OnWorker, Estimate: small, Handle: handle111DescribeIdentity},
 	{Key: protocol.KeyDescribeHistory, Min: 0, Max: 0, From: Clients, Operation: acl.Describe, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle122DescribeHistory},
 	{Key: protocol.KeyAlterBalancer, Min: 0, Max: 0, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle124AlterBalancer},
 	{Key: protocol.KeyDescribeLogs, Min: 0, Max: 0, From: Everybody, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle121DescribeLogs},

@@ -99,12 +99,13 @@ func (c credentials) isConfigured(m sasl.ScramMechanism, name string) bool {
 }
 
 // Token implements sasl.Credentials.
-func (c credentials) Token(m sasl.ScramMechanism, id string) (found sasl.ScramCredential, owner string, expires time.Time, ok bool) {
+func (c credentials) Token(m sasl.ScramMechanism, id string) (found sasl.ScramCredential, owner sasl.Identity, ok bool) {
 	image := c.image()
-	if found, owner, expires, ok = c.tokens.find(image, m, id, c.now()); !ok {
+	found, owner, ok = c.tokens.find(image, m, id, c.now())
+	if !ok {
 		found = decoy(image, m, id)
 	}
-	return found, owner, expires, ok
+	return found, owner, ok
 }
 
 func credential(c *metadata.ScramCredential) sasl.ScramCredential {

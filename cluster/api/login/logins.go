@@ -12,6 +12,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/protocol/operations"
+	"kserver/security/acl"
 	"kserver/security/sasl"
 )
 
@@ -28,6 +29,9 @@ type Config struct {
 	PreferOwn func() bool
 	// InitialUsers returns the credentials that are valid while Image is empty. It may be nil.
 	InitialUsers func() []metadata.ScramCredential
+	// SuperUsers and NodePrincipals, which may be nil, have the names that a token may be unable to take: see reservedNames.
+	SuperUsers     []acl.Principal
+	NodePrincipals func() []string
 	// TokenSecret signs delegation tokens; "" disables them.
 	TokenSecret string
 	// Kerberos opens the server side of GSSAPI. It is required if a listener offers that.
@@ -129,7 +133,7 @@ func (l *Logins) newMechanism(m configs.Mechanism, cfg Config) (out mechanism, e
 		}
 		out.begin, out.state = acceptor.Begin, acceptor.State
 	case m.OAuth != nil:
-		err = l.setUpOAuth(&out, m.OAuth, cfg.Logger)
+		err = l.setUpOAuth(&out, m.OAuth, &cfg)
 	default:
 		passwords := sasl.NewPasswords(m.Passwords)
 		out.begin = func() sasl.Exchange { return sasl.NewPlain(passwords) }
@@ -137,7 +141,7 @@ func (l *Logins) newMechanism(m configs.Mechanism, cfg Config) (out mechanism, e
 	return out, err
 }
 
-func (l *Logins) setUpOAuth(m *mechanism, o *configs.OAuth, logger *slog.Logger) error {
+func (l *Logins) setUpOAuth(m *mechanism, o *configs.OAuth, cfg *Config) error {
 	tokens := o.OAuthConfig
 	tokens.Now = l.now
 	verifier := sasl.NewUnsecuredVerifier(tokens)
@@ -145,12 +149,12 @@ func (l *Logins) setUpOAuth(m *mechanism, o *configs.OAuth, logger *slog.Logger)
 		if err := sasl.CheckProviderTLS(from.TLS); err != nil {
 			return err
 		}
-		from.Logger = logger
+		from.Logger = cfg.Logger
 		keys := sasl.ReadKeys(from)
 		l.keys = append(l.keys, keys)
 		verifier, m.state = sasl.NewVerifier(tokens, keys), keys.State
 	}
-	m.begin = func() sasl.Exchange { return sasl.NewOAuth(verifier) }
+	m.begin = func() sasl.Exchange { return sasl.NewOAuth(reservedNames{verifier, cfg}) }
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/protocol"
+	"kserver/security/acl"
 	"kserver/security/sasl"
 )
 
@@ -38,6 +39,7 @@ type Session struct {
 	exchange  sasl.Exchange // nil if no login is in progress
 	bare      bool          // messages are raw, without a request header (SaslHandshake v0)
 	principal protocol.Principal
+	groups    *acl.Groups
 	done      bool      // the client has logged in
 	expires   time.Time // zero if the session never expires
 	err       error     // why the last login failed
@@ -64,6 +66,9 @@ func (s *Session) Announced() error { return s.announced }
 
 // Principal returns the client's identity, once it has authenticated.
 func (s *Session) Principal() protocol.Principal { return s.principal }
+
+// Groups returns the groups of the last login. Each re-authentication replaces them.
+func (s *Session) Groups() *acl.Groups { return s.groups }
 
 // MaxMessageBytes returns the size limit of a SASL message; a value <= 0 means no limit.
 func (s *Session) MaxMessageBytes() int { return s.listener.maxMessageBytes }
@@ -174,7 +179,8 @@ func (s *Session) Next(message []byte) (challenge []byte, lifetime time.Duration
 	} else {
 		s.logins.first.Add(1)
 	}
-	s.principal, s.done, s.exchange = principal, true, nil
+	s.principal, s.groups = principal, acl.NewGroups(identity.Groups, identity.Expires)
+	s.done, s.exchange = true, nil
 	return challenge, s.setExpiry(identity.Expires), nil
 }
 

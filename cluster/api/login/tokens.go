@@ -26,13 +26,13 @@ type tokenKey struct {
 // find returns the credential of a token that is valid at now.
 func (t *tokens) find(
 	image *metadata.MetadataImage, m sasl.ScramMechanism, id string, now time.Time,
-) (c sasl.ScramCredential, owner string, expires time.Time, ok bool) {
+) (c sasl.ScramCredential, owner sasl.Identity, ok bool) {
 	token, exists := image.DelegationToken(id)
 	if !exists || t.secret == "" || token.Expires <= now.UnixMilli() {
-		return c, "", expires, false
+		return c, owner, false
 	}
-	_, owner, _ = strings.Cut(token.Owner, ":")
-	return t.credential(image, tokenKey{id, m}), owner, time.UnixMilli(token.Expires), true
+	_, name, _ := strings.Cut(token.Owner, ":")
+	return t.credential(image, tokenKey{id, m}), sasl.Identity{User: name, Groups: token.Groups, Expires: time.UnixMilli(token.Expires)}, true
 }
 
 func (t *tokens) credential(image *metadata.MetadataImage, key tokenKey) sasl.ScramCredential {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"kserver/security/acl"
 	"kserver/security/sasl"
 )
 
@@ -16,6 +17,7 @@ var ErrNoMechanism = errors.New("the listener has no mechanism for these credent
 // Verified is the result of a login without a SASL exchange, as over HTTP.
 type Verified struct {
 	User, Mechanism string
+	Groups          *acl.Groups
 	// Current reports whether the password is still the user's, or the token has not expired. It is
 	// cheap enough to call for every request.
 	Current func() bool
@@ -84,7 +86,7 @@ func (l *Logins) VerifyToken(listener, token string) (Verified, error) {
 		if !current() {
 			return Verified{}, fmt.Errorf("%w: the token has expired", ErrRefused)
 		}
-		return Verified{User: identity.User, Mechanism: m.name, Current: current}, nil
+		return Verified{User: identity.User, Mechanism: m.name, Groups: acl.NewGroups(identity.Groups, identity.Expires), Current: current}, nil
 	}
 	return Verified{}, ErrNoMechanism
 }

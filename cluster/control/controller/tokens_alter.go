@@ -25,6 +25,9 @@ type NewToken struct {
 	Renewers         []string
 	// MaxLifetime overrides TokenConfig.MaxLifetime if it is positive and shorter.
 	MaxLifetime time.Duration
+	// Groups are those of the owner. The token ends at NotAfter at the latest, unless that is zero.
+	Groups   []string
+	NotAfter time.Time
 }
 
 const (
@@ -45,10 +48,12 @@ var (
 
 // tokenBytes estimates the memory of a token.
 func tokenBytes(t *metadata.DelegationToken) int {
-	const perToken, perRenewer = 256, 16
+	const perToken, perName = 256, 16
 	n := perToken + len(t.Owner) + len(t.Requester)
-	for _, renewer := range t.Renewers {
-		n += perRenewer + len(renewer)
+	for _, names := range [...][]string{t.Renewers, t.Groups} {
+		for _, name := range names {
+			n += perName + len(name)
+		}
 	}
 	return n
 }
@@ -66,8 +71,11 @@ func (c *Controller) CreateToken(timeout time.Duration, t NewToken, done func(me
 		if t.MaxLifetime > 0 {
 			most = min(most, t.MaxLifetime)
 		}
+		if !t.NotAfter.IsZero() {
+			most = min(most, t.NotAfter.Sub(time.UnixMilli(now)))
+		}
 		token = metadata.DelegationToken{
-			ID: id.String(), Owner: t.Owner, Requester: t.Requester, Renewers: t.Renewers, Issued: now,
+			ID: id.String(), Owner: t.Owner, Requester: t.Requester, Renewers: t.Renewers, Groups: t.Groups, Issued: now,
 			Expires: now + min(most, c.cfg.Tokens.Lifetime).Milliseconds(), Max: now + most.Milliseconds(),
 		}
 		held, reached := tokenBytes(&token), min(now, c.majorityMs())

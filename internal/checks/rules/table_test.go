@@ -50,7 +50,7 @@ var allowed = []rule{
 	{"pagecache", []string{"diskpolicy"}},
 	{"netio/uring/...", []string{"netio/uring"}},
 	{"netio", []string{"netio/uring", "sendfile"}},
-	{"protocol", []string{"protocol/recordbatch"}},
+	{"protocol", []string{"protocol/flexible", "protocol/recordbatch"}},
 	{"engine/vfs", nil},
 	{"engine/objstore", nil},
 	{"engine/objstore/s3", []string{"engine/objstore", "security/awsidentity"}},
@@ -215,7 +215,7 @@ var allowed = []rule{
 	{"cluster/api/quota", nil},
 	{"cluster/api/usage", []string{"protocol/operations", "protocol/recordbatch"}},
 	{"cluster/api/telemetry", []string{"protocol/..."}},
-	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations", "security/sasl"}},
+	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations", "security/acl", "security/sasl"}},
 	{"cluster/api/handlers", []string{
 		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/api/usage", "cluster/configs",
 		"cluster/control/controller", "cluster/link", "cluster/policy",
@@ -268,7 +268,8 @@ var allowed = []rule{
 	// Programs.
 	{"cmd/kserver/internal/installed", nil},
 	{"cmd/kserver/internal/gate", []string{
-		"cluster/api/login", "cluster/configs", "protocol", "schema/catalog", "security/acl", "security/audit", "security/certificates", "web",
+		"cluster/api/login", "cluster/configs", "protocol", "schema/catalog", "security/acl", "security/audit", "security/certificates",
+		"security/sasl", "web",
 	}},
 	{"cmd/kserver/internal/images", []string{"cluster/configs", "engine", "security/sasl"}},
 	{"cmd/kserver/internal/probe", []string{"client", "cluster/configs", "cluster/metrics", "protocol", "security/certificates"}},

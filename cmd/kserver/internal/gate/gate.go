@@ -25,6 +25,7 @@ import (
 	"kserver/security/acl"
 	"kserver/security/audit"
 	"kserver/security/certificates"
+	"kserver/security/sasl"
 	"kserver/web"
 )
 
@@ -148,7 +149,7 @@ func (g *Gate) Verify(ctx context.Context, r *http.Request, credentials web.Cred
 	if err != nil {
 		return web.Caller{}, err
 	}
-	return web.Caller{Principal: who.principal, Address: p.from, Mechanism: who.mechanism}, nil
+	return web.Caller{Principal: who.principal, Groups: who.groups, Address: p.from, Mechanism: who.mechanism}, nil
 }
 
 // login returns a remembered login, or else checks the proof.
@@ -175,9 +176,9 @@ func (g *Gate) login(ctx context.Context, p proof) (*identity, error) {
 				g.cfg.Logger.Warn("HTTP login refused", "listener", g.cfg.Name, "address", p.from,
 					"err", clip(err.Error()), "suppressed", suppressed)
 			}
-			return fmt.Errorf("%w: the %s is not accepted", web.ErrUnauthenticated, p.describe())
+			return fmt.Errorf("%w: the %s is not accepted%s", web.ErrUnauthenticated, p.describe(), publicReason(err))
 		}
-		e.Principal, e.Mechanism = who.principal, who.mechanism
+		e.Principal, e.Groups, e.Mechanism = who.principal, audit.JSON(who.groups.JSON()), who.mechanism
 		g.cfg.Audit.Record(e)
 		if who.created = time.Now(); p.size() <= maxProofBytes {
 			g.logins.add(key, who)
@@ -193,13 +194,23 @@ func (g *Gate) login(ctx context.Context, p proof) (*identity, error) {
 	return who, err
 }
 
+// publicReason returns what the client may learn of why its token was refused, after a colon, or "".
+func publicReason(err error) string {
+	if refusal, ok := errors.AsType[*sasl.Refusal](err); ok {
+		if reason := sasl.DescribeTokenError([]byte(refusal.Public)); reason != "" {
+			return ": " + reason
+		}
+	}
+	return ""
+}
+
 // Allowed implements web.Access.
 func (g *Gate) Allowed(c web.Caller, op acl.Operation, kind acl.Resource, name string) bool {
 	authorizer := g.cfg.Broker.Authorizer
 	if authorizer == nil {
 		return true
 	}
-	requester := acl.Requester{Host: c.Address}
+	requester := acl.Requester{Groups: c.Groups, Host: c.Address}
 	requester.Type, requester.Name, _ = strings.Cut(c.Principal, ":")
 	return authorizer.Permitted(g.cfg.ACLs(kmsg.Metadata.Int16()), &requester, kind, name).Has(op)
 }
@@ -242,7 +253,8 @@ func (g *Gate) Changed(c web.Caller, request, subject string, err error) {
 
 func (g *Gate) event(kind string, c web.Caller, request string) audit.Event {
 	return audit.Event{
-		Event: kind, Principal: c.Principal, Address: c.Address.String(), Listener: g.cfg.Name, Request: request, Result: result(nil),
+		Event: kind, Principal: c.Principal, Groups: audit.JSON(c.Groups.JSON()), Address: c.Address.String(), Listener: g.cfg.Name,
+		Request: request, Result: result(nil),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/api/login"
 	"kserver/protocol"
+	"kserver/security/acl"
 	"kserver/security/certificates"
 	"kserver/web"
 )
@@ -49,6 +50,7 @@ func (p proof) describe() string {
 // identity is a successful login.
 type identity struct {
 	principal, mechanism string
+	groups               *acl.Groups
 	// current is checked for every request, and recheck, which verifies signatures, once in
 	// recheckInterval. Either may be nil.
 	current, recheck func() bool
@@ -126,14 +128,16 @@ func (l listener) bySASL(logins *login.Logins, p proof) (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &identity{principal: protocol.UserType + ":" + v.User, mechanism: v.Mechanism, current: v.Current, recheck: func() bool {
+	who := &identity{principal: protocol.UserType + ":" + v.User, groups: v.Groups, mechanism: v.Mechanism, current: v.Current}
+	who.recheck = func() bool {
 		if token != "" {
 			if _, err := logins.VerifyToken(l.name, token); err != nil {
 				return false
 			}
 		}
 		return checkChain() == nil
-	}}, nil
+	}
+	return who, nil
 }
 
 func (l listener) byCertificate(chain []*x509.Certificate) (*identity, error) {

@@ -1,0 +1,92 @@
+package login
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"kserver/cluster/configs"
+	"kserver/protocol"
+	"kserver/security/acl"
+	"kserver/security/sasl"
+)
+
+// reservedNames keeps a token from becoming a super user or a node that logs in by other means. Whoever can choose a name at the
+// identity provider would otherwise get the whole cluster.
+type reservedNames struct {
+	sasl.TokenVerifier
+	cfg *Config
+}
+
+// Verify implements sasl.TokenVerifier.
+func (r reservedNames) Verify(token string) (sasl.Identity, error) {
+	who, err := r.TokenVerifier.Verify(token)
+	if err != nil {
+		return who, err
+	}
+	owner := r.owner(who.User)
+	if owner == "" {
+		return who, nil
+	}
+	isNode, err := r.isOwnTokenUser(who.User)
+	switch {
+	case isNode:
+		return who, nil
+	case err != nil:
+		return sasl.Identity{}, fmt.Errorf("%w: this node has no token of its own yet: %w", ErrUndecided, err)
+	}
+	return sasl.Identity{}, sasl.RefusePublicly("a token cannot log in as %s, because that is the name of %s", who.User, owner)
+}
+
+// owner describes who the name is reserved for, or returns "".
+func (r reservedNames) owner(name string) string {
+	principal := acl.Principal{Type: protocol.UserType, Name: name}
+	super := slices.Contains(r.cfg.SuperUsers, principal)
+	switch {
+	case super && name == protocol.Anonymous.Name:
+		return "a super user who needs no login"
+	case super && r.hasPassword(name):
+		return "a super user with a password"
+	case super && strings.Contains(name, "=") && r.takesCertificates():
+		return "a super user with a certificate"
+	case r.cfg.NodePrincipals != nil && slices.Contains(r.cfg.NodePrincipals(), principal.String()):
+		return "a node"
+	}
+	return ""
+}
+
+func (r reservedNames) hasPassword(name string) bool {
+	for _, s := range r.cfg.Security {
+		inSettings := func(m configs.Mechanism) bool {
+			_, plain := m.Passwords[name]
+			return plain || m.Own.User == name
+		}
+		if s.SASL != nil && slices.ContainsFunc(s.SASL.Mechanisms, inSettings) {
+			return true
+		}
+	}
+	return r.cfg.Image().HasScramUser(name)
+}
+
+func (r reservedNames) takesCertificates() bool {
+	for _, s := range r.cfg.Security {
+		if s.SASL == nil && s.ClientAuth() != "none" {
+			return true
+		}
+	}
+	return false
+}
+
+// isOwnTokenUser reports whether this node logs in to other nodes with tokens for that name. The operator has then chosen to trust the
+// name, and the other nodes will send it too. The error says why the node has no token.
+func (r reservedNames) isOwnTokenUser(name string) (_ bool, missing error) {
+	for _, s := range r.cfg.Security {
+		token, err := sasl.CurrentToken(s.Login)
+		if err != nil {
+			missing = err
+		} else if own, err := r.TokenVerifier.Verify(token); err == nil && own.User == name {
+			return true, nil
+		}
+	}
+	return false, missing
+}
