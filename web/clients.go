@@ -38,6 +38,22 @@ type Credentials struct {
 	User, Password, Token string
 	// Mechanism replaces that of the Cluster, because a user may have a password for only one mechanism.
 	Mechanism string
+	// Source supplies the successors of Token, or is nil.
+	Source TokenSource
+}
+
+// TokenSource holds a token that is refreshed. It must be comparable, as a pointer is.
+type TokenSource interface {
+	// AccessToken returns the newest token, without waiting.
+	AccessToken() string
+}
+
+// bearer returns the token for a connection that authenticates now, for the first time or again (KIP-368).
+func (c Credentials) bearer(context.Context) (oauth.Auth, error) {
+	if c.Source != nil {
+		return oauth.Auth{Token: c.Source.AccessToken()}, nil
+	}
+	return oauth.Auth{Token: c.Token}, nil
 }
 
 const (
@@ -53,6 +69,9 @@ const (
 type Client interface{ Close() }
 
 // Clients keeps one client per user, shared by all requests with the same credentials and origin.
+//
+// A refreshed token gets a new client, which replaces that of the previous token. The new token may have
+// fewer permissions, and the old connections and caches would keep those of the old one.
 type Clients[C Client] struct {
 	cluster  Cluster
 	clientID string
@@ -60,6 +79,8 @@ type Clients[C Client] struct {
 
 	mu     sync.Mutex
 	byUser map[sender]*pooled[C]
+	// closing counts the clients that have left byUser and are not closed yet.
+	closing sync.WaitGroup
 }
 
 // sender is the key of a client.
@@ -74,6 +95,7 @@ type pooled[C Client] struct {
 	authenticated Cache[struct{}] // the last successful password check
 	refs          int             // requests that use the client; guarded by Clients.mu
 	idle          *time.Timer     // closes the client if refs is 0
+	idleTimeout   time.Duration   // 0 once the client has been replaced; guarded by Clients.mu
 }
 
 // NewClients returns an empty pool. open creates a user's client from options that hold the
@@ -124,7 +146,8 @@ func (c *Clients[C]) acquire(user sender) (*pooled[C], error) {
 		if err != nil {
 			return nil, err
 		}
-		p = &pooled[C]{client: client}
+		c.retirePredecessors(user)
+		p = &pooled[C]{client: client, idleTimeout: clientIdleTimeout}
 		p.idle = time.AfterFunc(clientIdleTimeout, func() { c.closeIfUnused(user, p) })
 		c.byUser[user] = p
 	}
@@ -132,23 +155,31 @@ func (c *Clients[C]) acquire(user sender) (*pooled[C], error) {
 	return p, nil
 }
 
+// retirePredecessors makes the clients of a user's earlier tokens close as soon as no request uses them.
+func (c *Clients[C]) retirePredecessors(user sender) {
+	for other, p := range c.byUser {
+		if user.Source != nil && other.Source == user.Source && other.Token != user.Token {
+			p.idleTimeout = 0
+			p.idle.Reset(0)
+		}
+	}
+}
+
 func (c *Clients[C]) release(p *pooled[C]) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p.refs--; p.refs == 0 {
-		p.idle.Reset(clientIdleTimeout)
+		p.idle.Reset(p.idleTimeout)
 	}
 }
 
 func (c *Clients[C]) closeIfUnused(user sender, p *pooled[C]) {
 	c.mu.Lock()
-	if p.refs > 0 || c.byUser[user] != p {
-		c.mu.Unlock()
-		return
+	defer c.mu.Unlock()
+	if p.refs == 0 && c.byUser[user] == p {
+		delete(c.byUser, user)
+		c.closing.Go(p.client.Close)
 	}
-	delete(c.byUser, user)
-	c.mu.Unlock()
-	p.client.Close()
 }
 
 // Close closes all clients.
@@ -160,6 +191,7 @@ func (c *Clients[C]) Close() {
 		p.client.Close()
 		delete(c.byUser, user)
 	}
+	c.closing.Wait()
 }
 
 func (c *Clients[C]) options(user sender) []kgo.Opt {
@@ -180,7 +212,7 @@ func (c *Clients[C]) options(user sender) []kgo.Opt {
 	}
 	switch mechanism {
 	case TokenMechanism:
-		opts = append(opts, kgo.SASL(oauth.Auth{Token: user.Token}.AsMechanism()))
+		opts = append(opts, kgo.SASL(oauth.Oauth(user.bearer)))
 	case "PLAIN":
 		opts = append(opts, kgo.SASL(plain.Auth{User: user.User, Pass: user.Password}.AsMechanism()))
 	case "SCRAM-SHA-256":

@@ -56,6 +56,18 @@ func FromBrowser(r *http.Request) bool {
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
+// Origin returns the scheme and host under which the sender of a POST knows this server. A browser says so
+// itself, which is right also behind a proxy or tunnel, and guard has refused the POSTs of other sites.
+func Origin(r *http.Request) string {
+	switch origin := r.Header.Get("Origin"); {
+	case strings.Contains(origin, "://"): // not "null"
+		return origin
+	case r.TLS != nil:
+		return "https://" + r.Host
+	}
+	return "http://" + r.Host
+}
+
 // knownHost reports whether a Host header names this server. Another site can make its own name
 // resolve to this server (DNS rebinding), and its pages would then count as same-origin. That is not
 // possible with an IP address or localhost.

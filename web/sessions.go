@@ -3,6 +3,7 @@ package web
 import (
 	"crypto/rand"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 )
@@ -37,9 +38,10 @@ func NewSessions(cookieName string) *Sessions {
 	return &Sessions{cookieName: cookieName, open: make(map[string]*session)}
 }
 
-// Begin opens a session and sets its cookie. The caller must have verified the credentials.
-func (s *Sessions) Begin(w http.ResponseWriter, r *http.Request, c Credentials) {
-	http.SetCookie(w, s.cookie(r, s.add(c), 0))
+// Begin opens a session and sets its cookie. The caller must have verified the credentials. site is a
+// URL of this server as the browser knows it, such as Origin returns.
+func (s *Sessions) Begin(w http.ResponseWriter, site string, c Credentials) {
+	http.SetCookie(w, s.cookie(site, s.add(c), 0))
 }
 
 // Find returns the credentials of the request's session, or false if it has none or the session has
@@ -59,12 +61,13 @@ func (s *Sessions) End(w http.ResponseWriter, r *http.Request) {
 		delete(s.open, cookie.Value)
 		s.mu.Unlock()
 	}
-	http.SetCookie(w, s.cookie(r, "", -1))
+	http.SetCookie(w, s.cookie(Origin(r), "", -1))
 }
 
-func (s *Sessions) cookie(r *http.Request, value string, maxAge int) *http.Cookie {
+func (s *Sessions) cookie(site, value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
-		Name: s.cookieName, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode,
+		Name: s.cookieName, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true,
+		Secure: strings.HasPrefix(site, "https:"), SameSite: http.SameSiteStrictMode,
 	}
 }
 

@@ -23,7 +23,7 @@ func Commands(environ []string) []*cobra.Command {
 		newTopicCommand(environ), newPartitionCommand(environ), newProduceCommand(environ), newConsumeCommand(environ),
 		newSchemaCommand(environ), newExportCommand(environ), newApplyCommand(environ), newTopCommand(environ), newLinkCommand(environ),
 		newGroupCommand(environ), newTransactionCommand(environ), newConfigCommand(environ), newQuotaCommand(environ), newUserCommand(environ), newACLCommand(environ), newClusterCommand(environ),
-		newWhoamiCommand(environ),
+		newLoginCommand(environ), newLogoutCommand(environ), newWhoamiCommand(environ),
 	}
 	for _, cmd := range commands {
 		cmd.GroupID = groupID

@@ -4,6 +4,7 @@ package connflags
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -172,6 +173,11 @@ func (c *Flags) security(dialer *net.Dialer) (client.DialFunc, sasl.Mechanism, e
 			fmt.Fprintf(c.stderr(), "warning: %s\n", notice)
 		}
 		file.Notices = nil // a command may open several clients
+		if file.SignOn != nil { // a client would retry until its timeout, and hide the reason
+			if _, err := file.SignOn.AccessToken(context.Background()); err != nil {
+				return nil, nil, err
+			}
+		}
 		return file.Dial(dialer), file.Login, nil
 	}
 	dial := dialer.DialContext

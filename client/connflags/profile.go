@@ -45,7 +45,7 @@ func (c *Flags) useProfile() error {
 		return client.Usagef("there is no profile %s; write bootstrap.servers and the client's security settings to %s; other profiles: %s",
 			name, path, cmp.Or(strings.ReplaceAll(strings.Join(others, ", "), profileSuffix, ""), "none"))
 	}
-	file, err := clientconfig.Load(path, c.Environ)
+	file, err := clientconfig.LoadProfile(path, c.Environ)
 	switch {
 	case err != nil:
 		return client.Usagef("profile %s: %w", name, err)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"kserver/security/sso"
 )
 
 // The names under which the https:// listeners of a service appear in Network.Security, and in keys
@@ -26,6 +28,8 @@ type Console struct {
 	Hosts     []string   // console.hosts
 	// Via is the client listener through which the console connects, as its user. Mechanism is the SASL mechanism, or "" without a login.
 	Via, Mechanism string
+	// SignOn holds console.oidc.*, with the identity provider of Via. It is nil without single sign-on.
+	SignOn *sso.Config
 }
 
 // Registry holds the addresses of the schema registry, and how its clients authenticate.

@@ -117,10 +117,17 @@ func (p *parser) tellUnencrypted(key string, addresses []Listener) {
 
 // buildConsoleLogins chooses the listener through which the console connects. It prefers passwords, and takes tokens last.
 func (p *parser) buildConsoleLogins(b *Broker) {
+	signsOn := p.signsOn()
 	if !p.serves(consoleListeners, consoleLogins) {
 		return
 	}
 	n, logins := &b.Network, p.chosenLogins(b, consoleLogins)
+	if signsOn {
+		logins.Listeners = p.signOnListeners(n, logins.Listeners)
+		if len(logins.Listeners) == 0 {
+			return
+		}
+	}
 	for _, wanted := range [][]string{{sasl.ScramSHA512, sasl.ScramSHA256, sasl.Plain}, {""}, {sasl.OAuthBearer}} {
 		for _, name := range logins.Listeners {
 			s := n.Security[name]
@@ -131,6 +138,9 @@ func (p *parser) buildConsoleLogins(b *Broker) {
 			default:
 				if b.Console.Via, b.Console.Mechanism = name, wanted[i]; !s.open() {
 					p.tellUnencrypted(consoleListeners, b.Console.Listeners)
+				}
+				if signsOn {
+					b.Console.SignOn = p.buildSignOn(n, name)
 				}
 				return
 			}

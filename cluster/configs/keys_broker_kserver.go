@@ -98,9 +98,12 @@ var kserverKeys = []*Def{
 		"Names of the client listeners through which the console may connect. If none of them takes passwords and one needs no "+
 			"authentication, everyone who can reach the console has the permissions of User:ANONYMOUS. Empty means all client listeners, "+
 			"and anonymous users only if no listener needs authentication."),
-	own(String, GroupsClaim, "", claimPath{},
-		"Claim of an OAuth token that lists the user's groups, such as groups or realm_access.roles. ACLs and super.users "+
-			"can then name Group:NAME. Empty means that nobody has groups."),
+	own(String, consoleClientID, "", notNull{},
+		"Client id of the console at the OpenID Connect provider in sasl.oauthbearer.expected.issuer. Empty disables single sign-on."),
+	own(Password, consoleClientSecret, null, nil,
+		"Secret of "+consoleClientID+", unless that client is public."),
+	own(String, consoleScope, "", notNull{},
+		"Scopes to request besides openid, separated by spaces. Some providers refresh tokens only with offline_access."),
 	own(List, "console.hosts", "", emptyable(),
 		"Additional host names that browsers may use to reach the console or the schema registry, separated by commas, such as the name of a reverse proxy. IP addresses, localhost, this machine's names and the hosts in advertised.listeners are always allowed."),
 	own(List, "schema.registry.listeners", "", emptyable(),
@@ -121,6 +124,9 @@ var kserverKeys = []*Def{
 		"Bytes per second at which a broker copies the replicas that reassignments add to it. Records produced during the copy "+
 			"do not count, so a move always finishes. Replicas in follower.replication.throttled.replicas use Kafka's throttle instead.")),
 		func(b *Broker, rate int64) { b.Replication.MoveThrottle = rate }),
+	own(String, GroupsClaim, "", claimPath{},
+		"Claim of an OAuth token that lists the user's groups, such as groups or realm_access.roles. ACLs and super.users "+
+			"can then name Group:NAME. Empty means that nobody has groups."),
 	own(Long, "shutdown.timeout.ms", "30000", between(0, 3600000),
 		"Time the broker waits at shutdown for in-flight requests to complete, in milliseconds."),
 }

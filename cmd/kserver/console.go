@@ -23,6 +23,7 @@ func serveConsole(ui *console.Console, b *configs.Broker, broker *cluster.Broker
 	if len(b.Registry.Listeners) > 0 {
 		cfg.Schemas = broker.Schemas()
 	}
+	cfg.SignOn = b.Console.SignOn
 	cfg.Cluster.Mechanism, cfg.Cluster.TLSFlags = login, tlsFlags(b.Network.Security[listener].TLS)
 	cfg.Cluster.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		return broker.Dial(ctx, listener, address)

@@ -21,6 +21,7 @@ import (
 	"kserver/security/providers"
 	"kserver/security/sasl"
 	"kserver/security/sasl/kerberos"
+	"kserver/security/sso"
 )
 
 // Connection holds a client's TLS and SASL settings.
@@ -31,6 +32,8 @@ type Connection struct {
 	AddressKeys map[string]string
 	// Login is the client side of SASL, or nil without SASL.
 	Login sasl.Client
+	// SignOn supplies the tokens of Login if a person logs in with kserver login. Otherwise it is nil.
+	SignOn *sso.File
 	// Notices name the JAAS options and librdkafka's keys that have no effect.
 	Notices []string
 	// Others holds the settings that concern neither the connection nor a schema registry, such as client.id.
@@ -44,6 +47,15 @@ type Connection struct {
 // Load reads a properties file. environ has the format of os.Environ, and supplies ${env:NAME} and
 // KAFKA_OPTS. Errors name the file, the line and the setting.
 func Load(path string, environ []string) (*Connection, error) {
+	c, err := LoadProfile(path, environ)
+	if err == nil && c.SignOn != nil {
+		return nil, fmt.Errorf("%s: %s works only in a profile, which kserver login --help describes", path, IssuerKey)
+	}
+	return c, err
+}
+
+// LoadProfile is like Load, and also accepts a file with IssuerKey.
+func LoadProfile(path string, environ []string) (*Connection, error) {
 	s, err := read(path, environ)
 	if err != nil {
 		return nil, err
@@ -222,6 +234,9 @@ func (s settings) login(c *Connection) (err error) {
 	if s.asksForIAM() {
 		c.Login, err = s.iamLogin(c.Encrypted(), setting(sasl.JAASFileKey))
 		return err
+	}
+	if s.text(IssuerKey, "") != "" {
+		return s.signOn(c, mechanism)
 	}
 	var jaas sasl.JAAS
 	key := jaasKey

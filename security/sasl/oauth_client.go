@@ -50,6 +50,12 @@ func NewTokenClient(from TokenSource) (Client, error) {
 	return tokenClient{newTokenCache(from.requestToken), from.Extensions, from.TLS}, nil
 }
 
+// NewBearerClient makes the client's side of OAUTHBEARER for tokens that the caller supplies, one for each login.
+// j has the extensions, or is empty.
+func NewBearerClient(j JAAS, token func(context.Context) (string, error)) Client {
+	return tokenClient{tokens: tokenFunc(token), extensions: j.withPrefix(extensionPrefix)}
+}
+
 // tokens supplies the tokens of a tokenClient.
 type tokens interface {
 	Renewer
@@ -100,6 +106,14 @@ func CurrentToken(c Client) (string, error) {
 	return t.get(context.Background())
 }
 
+// tokenFunc returns tokens, and renews them itself.
+type tokenFunc func(context.Context) (string, error)
+
+func (f tokenFunc) get(ctx context.Context) (string, error) { return f(ctx) }
+func (tokenFunc) refused()                                  {}
+func (tokenFunc) Release()                                  {}
+func (tokenFunc) Renew(context.Context) error               { return nil }
+
 // tokenFile is a file with a token, which another program renews.
 type tokenFile struct{ path string }
 
@@ -145,7 +159,7 @@ func (s *TokenSource) requestToken(ctx context.Context) (token string, life time
 	req.SetBasicAuth(s.ClientID, s.ClientSecret)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header.Set("Accept", "application/json")
-	resp, err := providerClient(s.TLS).Do(req)
+	resp, err := ProviderClient(s.TLS).Do(req)
 	if err != nil {
 		return "", 0, err
 	}

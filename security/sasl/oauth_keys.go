@@ -229,7 +229,7 @@ func wait(ctx context.Context, d time.Duration, value <-chan struct{}) bool {
 func (k *Keys) read(ctx context.Context) (keySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
-	body, err := fetch(ctx, providerClient(k.cfg.TLS), k.cfg.URL)
+	body, err := fetch(ctx, ProviderClient(k.cfg.TLS), k.cfg.URL)
 	if err != nil {
 		return keySet{}, err
 	}

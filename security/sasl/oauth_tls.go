@@ -42,9 +42,9 @@ func CheckProviderTLS(cfg *certificates.Config) error {
 	return nil
 }
 
-// providerClient returns the HTTP client for requests to an identity provider. If cfg is nil, the
+// ProviderClient returns the HTTP client for requests to an identity provider. If cfg is nil, the
 // client trusts the system's CAs.
-func providerClient(cfg *certificates.Config) *http.Client {
+func ProviderClient(cfg *certificates.Config) *http.Client {
 	return &http.Client{Transport: providerTransport{cfg}}
 }
 

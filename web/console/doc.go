@@ -44,6 +44,7 @@
 //	server.go      start and stop
 //	pages.go       routes, layout and rendering
 //	login.go       login and logout, for listeners with SASL
+//	sign_on.go     login through an identity provider; token_session.go refreshes its tokens
 //	gate.go        the broker's checks of logins and subjects, and its audit log
 //	schemas.go     subjects and their versions; diff.go compares two versions
 //	connection.go  one user's Kafka clients and caches

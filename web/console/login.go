@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kserver/security/sso"
 	"kserver/web"
 )
 
@@ -32,12 +33,15 @@ func callerOf(r *http.Request, user string) web.Caller {
 
 // credentials returns the user of a request: from its session, or else from its Authorization header.
 //
-// Errors: web.ErrUnauthenticated, web.ErrBusy.
+// Errors: web.ErrUnauthenticated, web.ErrBusy, and those of signedOn.
 func (h *handler) credentials(r *http.Request) (web.Credentials, web.Caller, error) {
 	if !h.loginRequired() {
 		return web.Credentials{}, callerOf(r, ""), nil
 	}
 	if user, ok := h.sessions.Find(r, r.Header.Get(liveHeader) == ""); ok {
+		if session, ok := user.Source.(*tokenSession); ok {
+			return h.signedOn(r, session)
+		}
 		caller := callerOf(r, user.User)
 		caller.Mechanism = user.Mechanism
 		return user, caller, nil
@@ -54,21 +58,37 @@ func (h *handler) credentials(r *http.Request) (web.Credentials, web.Caller, err
 // askForLogin responds to a request for which credentials failed. It redirects to the login form,
 // which then returns to the requested page. That is also right for a wrong Authorization header,
 // which may be meant for a proxy. The console never sends a Basic challenge: a browser would then
-// repeat the password by itself, also after a logout.
+// repeat the password by itself, also after a logout. If the token of a session has failed, the
+// form is shown at once, with the reason.
 func (h *handler) askForLogin(w http.ResponseWriter, r *http.Request, err error) {
 	if errors.Is(err, web.ErrBusy) {
 		h.fail(&visit{Request: r, w: w, handler: h}, err)
 		return
 	}
-	to := loginPath
+	to, next := loginPath, ""
 	if r.Method == http.MethodGet && r.URL.Path != "/" {
-		to += "?next=" + url.QueryEscape(r.URL.RequestURI())
+		next = r.URL.RequestURI()
+		to += "?next=" + url.QueryEscape(next)
+	}
+	if f, ok := errors.AsType[*failure](err); ok {
+		status := f.status
+		if errors.Is(f, sso.ErrLoggedOut) {
+			h.sessions.End(w, r)
+			status = http.StatusForbidden
+		}
+		h.renderLogin(w, r, status, loginForm{Next: next, Problem: f.message})
+		return
 	}
 	http.Redirect(w, r, to, http.StatusSeeOther)
 }
 
 // loginForm is the data of login.html.
-type loginForm struct{ Next, User, Problem string }
+type loginForm struct {
+	Next, User, Problem string
+	// renderLogin sets the ways to log in. Issuer is "" without single sign-on.
+	Issuer    string
+	Passwords bool
+}
 
 func (h *handler) showLogin(w http.ResponseWriter, r *http.Request) {
 	h.renderLogin(w, r, http.StatusOK, loginForm{Next: r.URL.Query().Get("next")})
@@ -80,10 +100,13 @@ func (h *handler) renderLogin(w http.ResponseWriter, r *http.Request, status int
 		return
 	}
 	v := &visit{Request: r, w: w, handler: h, Title: "Log in"}
-	if h.cluster.Mechanism == web.TokenMechanism {
+	form.Passwords = h.cluster.Mechanism != web.TokenMechanism
+	if h.provider != nil {
+		form.Issuer = h.provider.Issuer()
+	} else if !form.Passwords {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		h.fail(v, problem(http.StatusUnauthorized,
-			"This cluster accepts only OAuth tokens. Use a proxy that sends a valid token in the header Authorization: Bearer."))
+			"This cluster accepts only OAuth tokens. Set console.oidc.client.id, or send a valid token in the header Authorization: Bearer."))
 		return
 	}
 	if err := h.render(v, status, "login", form); err != nil {
@@ -104,7 +127,7 @@ func (h *handler) login(w http.ResponseWriter, r *http.Request) {
 		h.renderLogin(w, r, http.StatusForbidden, form)
 		return
 	}
-	h.sessions.Begin(w, r, user)
+	h.sessions.Begin(w, web.Origin(r), user)
 	http.Redirect(w, r, web.LocalPath(next), http.StatusSeeOther)
 }
 
@@ -123,8 +146,16 @@ func (h *handler) authenticate(r *http.Request, user *web.Credentials) error {
 	return h.clients.Authenticate(ctx, *user)
 }
 
+// logout ends the session, and then that at the provider, which would otherwise let the next person in without a password.
 func (h *handler) logout(w http.ResponseWriter, r *http.Request) {
+	user, _ := h.sessions.Find(r, false)
 	h.sessions.End(w, r)
+	if session, ok := user.Source.(*tokenSession); ok {
+		if page := h.provider.LogoutPage(*session.token.Load(), web.Origin(r)+callbackPath); page != "" {
+			h.forward(w, r, page)
+			return
+		}
+	}
 	http.Redirect(w, r, loginPath, http.StatusSeeOther)
 }
 
@@ -134,6 +165,7 @@ func (h *handler) logoutIfRejected(v *visit, err error) bool {
 	if !h.loginRequired() || !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		return false
 	}
-	h.logout(v.w, v.Request)
+	h.sessions.End(v.w, v.Request)
+	http.Redirect(v.w, v.Request, loginPath, http.StatusSeeOther)
 	return true
 }

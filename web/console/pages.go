@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"kserver/client/command"
+	"kserver/security/sso"
 	"kserver/web"
 )
 
@@ -113,6 +114,7 @@ type handler struct {
 	cluster    web.Cluster
 	clients    *web.Clients[*connection]
 	sessions   *web.Sessions
+	provider   *sso.Provider // nil without single sign-on
 	commands   command.Runner
 	notices    notices
 	submitted  submissions
@@ -152,6 +154,11 @@ func newHandler(cfg Config) *handler {
 	mux.HandleFunc("GET "+loginPath, h.showLogin)
 	mux.HandleFunc("POST "+loginPath, h.login)
 	mux.HandleFunc("POST /logout", h.logout)
+	if cfg.SignOn != nil {
+		h.provider = sso.NewProvider(*cfg.SignOn)
+		mux.HandleFunc("POST "+signOnPath, h.beginSignOn)
+		mux.HandleFunc("GET "+callbackPath, h.finishSignOn)
+	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		h.fail(&visit{Request: r, w: w, handler: h}, problem(http.StatusNotFound, "There is no such page."))
 	})

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"kserver/client/command"
+	"kserver/security/sso"
 	"kserver/web"
 )
 
@@ -24,6 +25,8 @@ type Config struct {
 	Revoked func(*tls.ConnectionState) error
 	// Cluster describes how to connect to the cluster.
 	Cluster web.Cluster
+	// SignOn names the identity provider through which people can log in, or is nil. The cluster must accept its tokens.
+	SignOn *sso.Config
 	// Commands runs the commands that make changes and list groups, users, ACLs and quotas. It is required.
 	Commands command.Runner
 	// Node is the broker that the console runs in, or nil if it runs outside a broker.

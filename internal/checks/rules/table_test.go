@@ -32,7 +32,11 @@ var allowed = []rule{
 	{"security/certificates/...", []string{"security/certificates/..."}},
 	{"security/sasl", []string{"security/certificates"}},
 	{"security/sasl/kerberos", []string{"security/sasl"}},
-	{"security/clientconfig", []string{"security/awsidentity", "security/certificates", "security/providers", "security/sasl/..."}},
+	{"security/sso", []string{"security/certificates", "security/sasl"}},
+	{"security/sso/ssotest", nil},
+	{"security/clientconfig", []string{
+		"security/awsidentity", "security/certificates", "security/providers", "security/sasl/...", "security/sso",
+	}},
 
 	// Schemas. They know neither brokers nor HTTP.
 	{"schema/format/...", []string{"schema/format"}},
@@ -99,7 +103,9 @@ var allowed = []rule{
 	{"engine/inspect", []string{"engine/...", "protocol/recordbatch"}},
 
 	// Settings, metadata and connections to other nodes.
-	{"cluster/configs", []string{"engine", "engine/objstore", "protocol/...", "security/acl", "security/certificates", "security/sasl"}},
+	{"cluster/configs", []string{
+		"engine", "engine/objstore", "protocol/...", "security/acl", "security/certificates", "security/sasl", "security/sso",
+	}},
 	{"cluster/metadata", []string{"protocol/...", "security/acl"}},
 	{"cluster/policy", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations"}},
 	{"cluster/agreement", []string{"cluster/configs", "cluster/metadata", "engine", "protocol/operations"}},
@@ -252,17 +258,17 @@ var allowed = []rule{
 	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch", "schema/..."}},
 	{"client/schemas", []string{"client", "schema", "schema/format", "schema/parsers"}},
 	{"client/verify", []string{"client", "protocol", "protocol/operations", "protocol/recordbatch"}},
-	{"client/connflags", []string{"client", "security/clientconfig"}},
+	{"client/connflags", []string{"client", "security/clientconfig", "security/sso"}},
 	{"client/cli", []string{
 		"client", "client/command", "client/connflags", "client/records", "client/recordtext", "client/schemas", "internal/health",
 		"client/verify", "protocol/operations", "schema", "schema/format", "schema/parsers", "security/acl", "security/clientconfig",
-		"security/sasl",
+		"security/sasl", "security/sso",
 	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},
 	{"web/console", []string{
 		"client", "client/command", "client/records/...", "client/recordtext", "client/schemas", "protocol/operations", "web",
-		"schema", "schema/catalog", "security/acl", "web/registry",
+		"schema", "schema/catalog", "security/acl", "security/sso", "web/registry",
 	}},
 
 	// Programs.
