@@ -79,7 +79,7 @@ func (c *connection) registryConfig(asked bool) (schemas.Config, error) {
 			return config
 		}
 	}
-	// The password for the brokers goes only to their hosts, and never over a network in plain text.
+	// The password or token for the brokers goes only to their hosts, and never over a network in plain text.
 	unfit := func(u *url.URL) bool {
 		return !isBroker(u.Hostname()) || u.Scheme != "https" && !(asked && isLoopback(u.Hostname()))
 	}
@@ -88,11 +88,13 @@ func (c *connection) registryConfig(asked bool) (schemas.Config, error) {
 	case takeLogin(&cfg, file):
 	case c.registryVariable(EnvRegistryUser) != "":
 		cfg.User, cfg.Password = c.registryVariable(EnvRegistryUser), c.registryVariable(EnvRegistryPassword)
-	case file.SASLUser != "" && slices.ContainsFunc(cfg.URLs, unfit):
-		cfg.LoginHint = "the SASL password is sent only to a bootstrap server's host, over HTTPS or loopback: " + cfg.LoginHint
+	case (file.SASLUser != "" || file.SignOn != nil) && slices.ContainsFunc(cfg.URLs, unfit):
+		cfg.LoginHint = "the SASL password or token is sent only to a bootstrap server's host, over HTTPS or loopback: " + cfg.LoginHint
 		if !asked {
 			cfg.LoginHint = "give --decode"
 		}
+	case file.SignOn != nil:
+		cfg.CurrentToken = file.SignOn.AccessToken
 	default:
 		cfg.User, cfg.Password = file.SASLUser, file.SASLPassword
 	}

@@ -47,6 +47,8 @@ type Config struct {
 	URLs []*url.URL
 	// User and Password, or else Token, are sent to all URLs. Without them, a URL's own user and password count.
 	User, Password, Token string
+	// CurrentToken takes the place of Token for a login that is refreshed. It is called for each request, and may be nil.
+	CurrentToken func(context.Context) (string, error)
 	// TLS returns the configuration for a host. If it is nil, the system's CAs are trusted.
 	TLS func(host string) *tls.Config
 	// Timeout limits each request, with its retries.
@@ -115,9 +117,21 @@ func New(cfg Config) (*Client, error) {
 	if cfg.User != "" {
 		opts = append(opts, sr.BasicAuth(cfg.User, cfg.Password))
 	}
+	if cfg.CurrentToken != nil {
+		opts = append(opts, sr.PreReq(cfg.addToken))
+	}
 	var err error
 	c.sr, err = sr.NewClient(opts...)
 	return c, err
+}
+
+func (cfg Config) addToken(r *http.Request) error {
+	token, err := cfg.CurrentToken(r.Context())
+	if err != nil {
+		return client.Failf(client.ExitFailed, "%w", err)
+	}
+	r.Header.Set("Authorization", "Bearer "+token)
+	return nil
 }
 
 // Close closes the idle connections.
@@ -206,6 +220,9 @@ func (c *Client) decode(about string, body []byte, into any) error {
 
 // explain converts an error of package sr into a client.Failure.
 func (c *Client) explain(about string, err error) error {
+	if noToken, ok := errors.AsType[*client.Failure](err); ok {
+		return noToken
+	}
 	if refusal, ok := errors.AsType[*sr.ResponseError](err); ok {
 		return c.explainRefusal(about, refusal)
 	}

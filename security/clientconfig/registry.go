@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kserver/security/certificates"
+	"kserver/security/sso"
 )
 
 // registryPrefix begins the keys for a schema registry. It is optional in the keys for the login.
@@ -20,6 +21,8 @@ type Registry struct {
 	User, Password, Token string
 	// SASLUser and SASLPassword are the login for the brokers, if that is a password.
 	SASLUser, SASLPassword string
+	// SignOn is the login for the brokers, if that is one of kserver login.
+	SignOn *sso.File
 	// TLS returns the configuration from schema.registry.ssl.*, and BrokerTLS that from ssl.*. Each
 	// is nil if the file has none.
 	TLS, BrokerTLS func(host string) *tls.Config
@@ -35,7 +38,9 @@ func LoadRegistry(path string, environ []string) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Registry{URL: s.text(registryPrefix+"url", ""), SASLUser: broker.user, SASLPassword: broker.password, BrokerTLS: broker.tls}
+	r := &Registry{
+		URL: s.text(registryPrefix+"url", ""), SASLUser: broker.user, SASLPassword: broker.password, SignOn: broker.SignOn, BrokerTLS: broker.tls,
+	}
 	if r.TLS, err = s.renewingTLS(registryPrefix, settings.registryTLS); err != nil {
 		return nil, err
 	}

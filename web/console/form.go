@@ -14,6 +14,7 @@ import (
 	"kserver/client"
 	"kserver/client/command"
 	"kserver/internal/lazy"
+	"kserver/web"
 )
 
 // form presents a kserver command as a page. The user fills in the fields, sees the plan that
@@ -160,6 +161,7 @@ type planPage struct {
 	Outdated    bool   // the plan has changed since the user confirmed it
 	Command     string
 	Login       string // user name that the command needs
+	Token       bool   // the user has no password, so the command needs a profile
 	NeedsCA     bool   // the command uses TLS, and names no CA
 	Values      []link // the input, resubmitted as hidden fields
 	Problem     string // why the plan cannot be executed now
@@ -379,6 +381,10 @@ func (f *form) audited(in input) string {
 
 // shellCommand formats a command line that reaches this cluster from a shell on this machine.
 func (v *visit) shellCommand(line command.Line) string {
+	if v.hasToken() { // only a profile can name the provider, and it has the addresses too
+		line.Flags = append([]string{"--profile=NAME"}, line.Flags...)
+		return line.String()
+	}
 	to := v.handler.cluster
 	var where []string
 	if seeds := strings.Join(to.Seeds, ","); seeds != client.DefaultBootstrap {
@@ -391,6 +397,8 @@ func (v *visit) shellCommand(line command.Line) string {
 	line.Flags = append(where, line.Flags...)
 	return line.String()
 }
+
+func (v *visit) hasToken() bool { return v.caller.Mechanism == web.TokenMechanism }
 
 // send handles a submitted form: it shows the plan, and runs the command once the plan is confirmed.
 func (f *form) send(v *visit) error {
@@ -419,6 +427,7 @@ func (f *form) propose(v *visit, in input) error {
 	}
 	page := planPage{
 		Title: v.Title, Path: f.path, Parts: planParts(plan), Digest: plan.Digest(), Command: v.shellCommand(line), Login: v.user,
+		Token:  v.hasToken(),
 		Secret: f.secret,
 	}
 	page.Danger = f.final || slices.ContainsFunc(plan, func(p command.PlanPart) bool { return len(p.Losses)+len(p.Warnings) > 0 })
