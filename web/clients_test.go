@@ -48,3 +48,42 @@ func TestClientsArePooledPerUser(t *testing.T) {
 		}
 	})
 }
+
+type fakeSource struct{ token string }
+
+func (s *fakeSource) AccessToken() string { return s.token }
+
+// The client of a refreshed token replaces its predecessor, which gets the new token while requests still use it.
+func TestRefreshReplacesTheClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clients := NewClients(Cluster{}, "test", func(...kgo.Opt) (*fakeClient, error) { return &fakeClient{}, nil })
+		defer clients.Close()
+		acquire := func(source *fakeSource, token string) (*fakeClient, func()) {
+			source.token = token
+			client, release, err := clients.Acquire(t.Context(), Credentials{Token: token, Source: source}, netip.Addr{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return client, release
+		}
+		ann, bob := &fakeSource{}, &fakeSource{}
+		other, releaseOther := acquire(bob, "b")
+		releaseOther()
+		first, releaseFirst := acquire(ann, "1")
+		second, releaseSecond := acquire(ann, "2")
+		releaseSecond()
+		acquire(ann, "3")
+		synctest.Wait()
+		if first.closed.Load() != 0 || second.closed.Load() != 1 || other.closed.Load() != 0 {
+			t.Error("exactly the unused client of the earlier token must be closed")
+		}
+		if auth, _ := (Credentials{Token: "1", Source: ann}).bearer(t.Context()); auth.Token != "3" {
+			t.Errorf("the first client reauthenticates with the token %s", auth.Token)
+		}
+		releaseFirst()
+		synctest.Wait()
+		if first.closed.Load() != 1 {
+			t.Error("a replaced client stays open after its last request")
+		}
+	})
+}
