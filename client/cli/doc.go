@@ -1,6 +1,6 @@
 // Package cli implements kserver's client commands: topic, partition, produce, consume, schema,
-// group, transaction, config, quota, user, acl, cluster and link. They work with any Kafka cluster, except
-// where they need a private API, and import nothing from the broker.
+// group, transaction, config, quota, user, acl, cluster, link, login and logout. They work with any Kafka
+// cluster, except where they need a private API, and import nothing from the broker.
 //
 // [Commands] returns them for a parent command to add. Each command is in the files named after it.
 // They share connection.go (the connection flags), session.go (one run), cluster_client.go (its requests),
@@ -19,7 +19,7 @@
 //
 // # Changes
 //
-// Except for produce and consume, every command that changes something has --dry-run, which prints a
+// Except for produce and consume, every command that changes the cluster has --dry-run, which prints a
 // command.Plan: the old and new values, and side effects. Where Kafka can validate a request without
 // applying it, the plan has passed that validation. Elsewhere the command itself checks for likely
 // errors. loss*.go count the records that a change deletes, and confirm.go asks before it. The console

@@ -1,7 +1,8 @@
 // Package clientconfig reads a client's connection settings from a properties file, like the
 // --command-config option of Kafka's tools: security.protocol, ssl.*, sasl.mechanism and
 // sasl.jaas.config, librdkafka's keys for the same, and Confluent's keys for a schema registry.
-// Other client settings in the file are left to the caller.
+// A profile may name an identity provider instead of credentials. Other client settings in the
+// file are left to the caller.
 package clientconfig
 
 import (
