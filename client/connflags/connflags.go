@@ -172,7 +172,7 @@ func (c *Flags) security(dialer *net.Dialer) (client.DialFunc, sasl.Mechanism, e
 		for _, notice := range file.Notices {
 			fmt.Fprintf(c.stderr(), "warning: %s\n", notice)
 		}
-		file.Notices = nil // a command may open several clients
+		file.Notices = nil      // a command may open several clients
 		if file.SignOn != nil { // a client would retry until its timeout, and hide the reason
 			if _, err := file.SignOn.AccessToken(context.Background()); err != nil {
 				return nil, nil, err

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"kserver/security/sso"
 )
 
 // The names under which the https:// listeners of a service appear in Network.Security, and in keys
@@ -28,8 +26,7 @@ type Console struct {
 	Hosts     []string   // console.hosts
 	// Via is the client listener through which the console connects, as its user. Mechanism is the SASL mechanism, or "" without a login.
 	Via, Mechanism string
-	// SignOn holds console.oidc.*, with the identity provider of Via. It is nil without single sign-on.
-	SignOn *sso.Config
+	SignOn         *SignOn // nil without single sign-on
 }
 
 // Registry holds the addresses of the schema registry, and how its clients authenticate.

@@ -3,8 +3,8 @@ package configs
 import (
 	"slices"
 
+	"kserver/security/certificates"
 	"kserver/security/sasl"
-	"kserver/security/sso"
 )
 
 const (
@@ -12,6 +12,14 @@ const (
 	consoleClientSecret = "console.oidc.client.secret"
 	consoleScope        = "console.oidc.scope"
 )
+
+// SignOn holds the console's client at an OpenID Connect provider.
+type SignOn struct {
+	ClientID, ClientSecret, Scope string // console.oidc.*
+	// Issuer and TLS are those with which the console's listener checks tokens.
+	Issuer string
+	TLS    *certificates.Config
+}
 
 // signOnListeners returns those of the listeners through which the console can connect with a person's token.
 func (p *parser) signOnListeners(n *Network, listeners []string) []string {
@@ -24,16 +32,16 @@ func (p *parser) signOnListeners(n *Network, listeners []string) []string {
 }
 
 // buildSignOn returns the console's client at the provider whose tokens a listener accepts.
-func (p *parser) buildSignOn(n *Network, listener string) *sso.Config {
+func (p *parser) buildSignOn(n *Network, listener string) *SignOn {
 	mechanisms := n.Security[listener].SASL.Mechanisms
 	tokens := mechanisms[slices.IndexFunc(mechanisms, func(m Mechanism) bool { return m.Name == sasl.OAuthBearer })].OAuth
 	const advice = "set sasl.oauthbearer.expected.issuer to the URL of the OpenID Connect provider"
 	if tokens.Issuer == "" {
 		p.fail(consoleClientID, "single sign-on needs an issuer, and listener "+listener+" has none", advice)
-	} else if err := sso.CheckURL(tokens.Issuer); err != nil {
+	} else if err := sasl.CheckLoginURL(tokens.Issuer); err != nil {
 		p.fail(consoleClientID, "single sign-on cannot use the issuer of listener "+listener+": "+err.Error(), advice)
 	}
-	return &sso.Config{
+	return &SignOn{
 		Issuer: tokens.Issuer, TLS: tokens.Keys.TLS,
 		ClientID: p.text(consoleClientID), ClientSecret: p.text(consoleClientSecret), Scope: p.text(consoleScope),
 	}

@@ -10,6 +10,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster"
 	"kserver/cluster/configs"
+	"kserver/security/sso"
 	"kserver/web/console"
 )
 
@@ -23,7 +24,9 @@ func serveConsole(ui *console.Console, b *configs.Broker, broker *cluster.Broker
 	if len(b.Registry.Listeners) > 0 {
 		cfg.Schemas = broker.Schemas()
 	}
-	cfg.SignOn = b.Console.SignOn
+	if s := b.Console.SignOn; s != nil {
+		cfg.SignOn = &sso.Config{Issuer: s.Issuer, ClientID: s.ClientID, ClientSecret: s.ClientSecret, Scope: s.Scope, TLS: s.TLS}
+	}
 	cfg.Cluster.Mechanism, cfg.Cluster.TLSFlags = login, tlsFlags(b.Network.Security[listener].TLS)
 	cfg.Cluster.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		return broker.Dial(ctx, listener, address)

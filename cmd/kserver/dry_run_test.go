@@ -16,6 +16,8 @@ var withoutDryRun = func() map[string]string {
 		"produce":  "it appends its input, and only sending a record shows whether the broker accepts it",
 		"consume":  "it changes nothing without --group, and committing offsets is the purpose of that flag",
 		"diagnose": "it only writes its own archive",
+		"login":    "it only writes the token of a profile",
+		"logout":   "it only removes the token of a profile",
 	}
 	for name := range strings.SplitSeq("acl list,cluster,cluster apis,cluster controllers,cluster health,cluster log-dirs,config get,"+
 		"doctor,export,group describe,group list,health,inspect,keys,migrate check,migrate status,quota list,restore list,restore verify,"+

@@ -22,7 +22,7 @@ func (s settings) signOn(c *Connection, mechanism string) (err error) {
 	if mechanism != sasl.OAuthBearer || cfg.ClientID == "" {
 		return s.errorAt(IssuerKey, fmt.Errorf("%s needs %s=%s and %s", IssuerKey, mechanismKey, sasl.OAuthBearer, ClientIDKey))
 	}
-	if err := sso.CheckURL(cfg.Issuer); err != nil {
+	if err := sasl.CheckLoginURL(cfg.Issuer); err != nil {
 		return s.errorAt(IssuerKey, fmt.Errorf("%s %w", IssuerKey, err))
 	}
 	var jaas sasl.JAAS

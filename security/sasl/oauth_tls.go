@@ -3,6 +3,8 @@ package sasl
 import (
 	"fmt"
 	"net/http"
+	"net/netip"
+	"net/url"
 
 	"kserver/security/certificates"
 )
@@ -40,6 +42,19 @@ func CheckProviderTLS(cfg *certificates.Config) error {
 		return optionError(err)
 	}
 	return nil
+}
+
+// CheckLoginURL refuses a provider's address at which a person's password or token would cross the network in plain text.
+func CheckLoginURL(address string) error {
+	u, err := url.Parse(address)
+	if err == nil && u.Host != "" {
+		ip, _ := netip.ParseAddr(u.Hostname()) // a name gives the zero value
+		loopback := ip.IsLoopback() || u.Hostname() == "localhost"
+		if u.Scheme == "https" || (u.Scheme == "http" && loopback) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%q is neither an https:// URL nor an http:// URL on the loopback interface", address)
 }
 
 // ProviderClient returns the HTTP client for requests to an identity provider. If cfg is nil, the

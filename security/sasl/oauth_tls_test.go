@@ -84,3 +84,15 @@ func TestAbandonedRequestLeavesNoSocket(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckLoginURL(t *testing.T) {
+	for address, allowed := range map[string]bool{
+		"https://login.example.com/realms/a": true, "http://localhost:8080": true, "http://127.0.0.1": true, "http://[::1]:8080": true,
+		"http://login.example.com": false, "http://localhost.example.com": false, "http://localhost@example.com": false,
+		"login.example.com": false, "javascript://localhost/": false, "https:": false,
+	} {
+		if err := CheckLoginURL(address); (err == nil) != allowed {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}

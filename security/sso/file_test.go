@@ -111,15 +111,3 @@ func TestLoginEnds(t *testing.T) {
 	}
 	wantLoggedOut(t, f, "not logged in")
 }
-
-func TestCheckURL(t *testing.T) {
-	for address, allowed := range map[string]bool{
-		"https://login.example.com/realms/a": true, "http://localhost:8080": true, "http://127.0.0.1": true, "http://[::1]:8080": true,
-		"http://login.example.com": false, "http://localhost.example.com": false, "http://localhost@example.com": false,
-		"login.example.com": false, "javascript://localhost/": false, "https:": false,
-	} {
-		if err := CheckURL(address); (err == nil) != allowed {
-			t.Errorf("%s: %v", address, err)
-		}
-	}
-}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,7 +23,7 @@ const requestTimeout = 10 * time.Second
 
 // Config names a provider, and a client that is registered there.
 type Config struct {
-	// Issuer is the provider's URL, as in the iss claim of its tokens. It must pass CheckURL.
+	// Issuer is the provider's URL, as in the iss claim of its tokens. It must pass sasl.CheckLoginURL.
 	Issuer string
 	// ClientSecret is empty for a public client.
 	ClientID, ClientSecret string
@@ -53,26 +51,13 @@ type endpoints struct {
 func NewProvider(cfg Config) *Provider {
 	client := sasl.ProviderClient(cfg.TLS)
 	client.Timeout = requestTimeout
-	// A redirect could take a refresh token to an address that CheckURL has not seen.
+	// A redirect could take a refresh token to an address that sasl.CheckLoginURL has not seen.
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Provider{cfg: cfg, http: client}
 }
 
 // Issuer returns the provider's URL.
 func (p *Provider) Issuer() string { return p.cfg.Issuer }
-
-// CheckURL refuses an address at which passwords or tokens would cross the network in plain text.
-func CheckURL(address string) error {
-	u, err := url.Parse(address)
-	if err == nil && u.Host != "" {
-		ip, _ := netip.ParseAddr(u.Hostname()) // a name gives the zero value
-		loopback := ip.IsLoopback() || u.Hostname() == "localhost"
-		if u.Scheme == "https" || (u.Scheme == "http" && loopback) {
-			return nil
-		}
-	}
-	return fmt.Errorf("%q is neither an https:// URL nor an http:// URL on the loopback interface", address)
-}
 
 // context makes the libraries use the provider's HTTP client.
 func (p *Provider) context(ctx context.Context) context.Context {
@@ -97,7 +82,7 @@ func (p *Provider) discover(ctx context.Context) (*endpoints, error) {
 	}
 	at := found.Endpoint()
 	for _, address := range []string{at.AuthURL, at.DeviceAuthURL, at.TokenURL, more.Keys, more.Logout} {
-		if err := CheckURL(cmp.Or(address, p.cfg.Issuer)); err != nil {
+		if err := sasl.CheckLoginURL(cmp.Or(address, p.cfg.Issuer)); err != nil {
 			return nil, p.Errorf("has an unsafe endpoint: %v", err)
 		}
 	}

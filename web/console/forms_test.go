@@ -19,6 +19,8 @@ var noForm = map[string]string{
 	"produce":                   "the pages with messages send records",
 	"consume":                   "it moves a group only to show records, which the pages with messages do without one",
 	"apply":                     "it reads a file that is kept in version control",
+	"login":                     "the console has its own login",
+	"logout":                    "the console has its own logout",
 	"topic-delete-records":      "it cannot be undone, and no page offers it",
 	"topic-protect":             viaSettings,
 	"topic-unprotect":           viaSettings,

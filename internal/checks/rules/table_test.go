@@ -103,9 +103,7 @@ var allowed = []rule{
 	{"engine/inspect", []string{"engine/...", "protocol/recordbatch"}},
 
 	// Settings, metadata and connections to other nodes.
-	{"cluster/configs", []string{
-		"engine", "engine/objstore", "protocol/...", "security/acl", "security/certificates", "security/sasl", "security/sso",
-	}},
+	{"cluster/configs", []string{"engine", "engine/objstore", "protocol/...", "security/acl", "security/certificates", "security/sasl"}},
 	{"cluster/metadata", []string{"protocol/...", "security/acl"}},
 	{"cluster/policy", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations"}},
 	{"cluster/agreement", []string{"cluster/configs", "cluster/metadata", "engine", "protocol/operations"}},
@@ -300,7 +298,7 @@ var allowed = []rule{
 	{"cmd/kserver", []string{
 		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
 		"cluster/tier/bucket", "cluster/tier/stores", "cmd/kserver/internal/...", "engine/...", "protocol",
-		"security/clientconfig", "security/providers", "web/...",
+		"security/clientconfig", "security/providers", "security/sso", "web/...",
 	}},
 	{"cmd/kbench/wire", nil},
 	{"cmd/kbench/traffic", []string{"cmd/kbench/wire"}},
@@ -345,6 +343,8 @@ var composers = []string{
 var largeLibraries = map[string][]string{
 	"github.com/jcmturner/gokrb5/v8/client": {"security/sasl/kerberos", "cluster/transport"},
 	"github.com/aws/aws-sdk-go-v2/aws":      {"security/awsidentity", "engine/objstore/s3", "cluster/tier/stores"},
+	"github.com/coreos/go-oidc/v3/oidc":     {"security/sso", "web/console"},
+	"golang.org/x/oauth2":                   {"security/sso", "security/sso/ssotest", "web/console"},
 	"github.com/bufbuild/protocompile/parser": {
 		"schema/protobuf", "schema/parsers", "client/records", "client/schemas", "web/console", "web/registry",
 		"cmd/kserver/internal/restore",
