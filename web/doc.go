@@ -10,8 +10,8 @@
 //
 // The rest lets a service act as a Kafka client on behalf of its users, so that the broker's ACLs,
 // quotas and audit log apply to every request. [Sessions] remembers who has logged in. [Clients]
-// keeps one Kafka client per user, and checks that the user's password is still valid. [Cache]
-// shares the result of an expensive request between concurrent callers.
+// keeps one Kafka client per user, and checks that the user's password or token is still valid.
+// [Cache] shares the result of an expensive request between concurrent callers.
 //
 // Sessions, Clients and Cache are safe for concurrent use, and none of them holds its lock during a
 // request to the cluster. A Server's Serve and Close must not be called concurrently.

@@ -2,7 +2,6 @@ package connflags
 
 import (
 	"kserver/client"
-	"kserver/security/clientconfig"
 	"kserver/security/sso"
 )
 
@@ -12,8 +11,7 @@ func (c *Flags) SignOn() (*sso.File, error) {
 	case !c.usesProfile:
 		return nil, client.Usagef("a login belongs to a profile: give --profile NAME, or set %s", EnvProfile)
 	case c.loaded.SignOn == nil:
-		return nil, client.Usagef("%s names no identity provider: it needs security.protocol=SASL_SSL, sasl.mechanism=OAUTHBEARER, %s and %s",
-			c.file, clientconfig.IssuerKey, clientconfig.ClientIDKey)
+		return nil, client.Usagef("%s names no identity provider; kserver login --help shows a profile that does", c.file)
 	}
 	return c.loaded.SignOn, nil
 }

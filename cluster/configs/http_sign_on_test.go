@@ -11,7 +11,8 @@ func TestSignOnSettings(t *testing.T) {
 	const (
 		console = "console.listeners=http://127.0.0.1:9080 "
 		signOn  = console + "console.oidc.client.id=ui console.oidc.client.secret=hunter2 console.oidc.scope=groups "
-		tokens  = "listeners=IN://:9091,OUT://:9092 listener.security.protocol.map=IN:SASL_PLAINTEXT,OUT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT " +
+		tokens  = "listeners=IN://:9091,OUT://:9092 " +
+			"listener.security.protocol.map=IN:SASL_PLAINTEXT,OUT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT " +
 			"sasl.enabled.mechanisms=SCRAM-SHA-512 sasl.oauthbearer.jwks.endpoint.url=https://id/keys " +
 			"listener.name.out.sasl.enabled.mechanisms=OAUTHBEARER"
 		issuer    = " sasl.oauthbearer.expected.issuer=https://id "

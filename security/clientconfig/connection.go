@@ -50,12 +50,12 @@ type Connection struct {
 func Load(path string, environ []string) (*Connection, error) {
 	c, err := LoadProfile(path, environ)
 	if err == nil && c.SignOn != nil {
-		return nil, fmt.Errorf("%s: %s works only in a profile, which kserver login --help describes", path, IssuerKey)
+		return nil, fmt.Errorf("%s: %s works only in a profile, which kserver login --help describes", path, issuerKey)
 	}
 	return c, err
 }
 
-// LoadProfile is like Load, and also accepts a file with IssuerKey.
+// LoadProfile is like Load, and also accepts a file that names an identity provider for kserver login.
 func LoadProfile(path string, environ []string) (*Connection, error) {
 	s, err := read(path, environ)
 	if err != nil {
@@ -236,7 +236,7 @@ func (s settings) login(c *Connection) (err error) {
 		c.Login, err = s.iamLogin(c.Encrypted(), setting(sasl.JAASFileKey))
 		return err
 	}
-	if s.text(IssuerKey, "") != "" {
+	if s.text(issuerKey, "") != "" {
 		return s.signOn(c, mechanism)
 	}
 	var jaas sasl.JAAS

@@ -39,7 +39,8 @@ func LoadRegistry(path string, environ []string) (*Registry, error) {
 		return nil, err
 	}
 	r := &Registry{
-		URL: s.text(registryPrefix+"url", ""), SASLUser: broker.user, SASLPassword: broker.password, SignOn: broker.SignOn, BrokerTLS: broker.tls,
+		URL: s.text(registryPrefix+"url", ""), BrokerTLS: broker.tls,
+		SASLUser: broker.user, SASLPassword: broker.password, SignOn: broker.SignOn,
 	}
 	if r.TLS, err = s.renewingTLS(registryPrefix, settings.registryTLS); err != nil {
 		return nil, err

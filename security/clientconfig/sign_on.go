@@ -11,19 +11,19 @@ import (
 
 // The keys of a profile whose user logs in with kserver login.
 const (
-	IssuerKey   = "sasl.oauthbearer.issuer.url"
-	ClientIDKey = "sasl.oauthbearer.client.id"
+	issuerKey   = "sasl.oauthbearer.issuer.url"
+	clientIDKey = "sasl.oauthbearer.client.id"
 )
 
 // signOn sets c.SignOn and c.Login. The token of NAME.properties is kept in NAME.token. A JAAS line is
 // needed only for the provider's CA, or for extensions.
 func (s settings) signOn(c *Connection, mechanism string) (err error) {
-	cfg := sso.Config{Issuer: s.text(IssuerKey, ""), ClientID: s.take(ClientIDKey), Scope: s.text("sasl.oauthbearer.scope", "")}
+	cfg := sso.Config{Issuer: s.text(issuerKey, ""), ClientID: s.take(clientIDKey), Scope: s.text("sasl.oauthbearer.scope", "")}
 	if mechanism != sasl.OAuthBearer || cfg.ClientID == "" {
-		return s.errorAt(IssuerKey, fmt.Errorf("%s needs %s=%s and %s", IssuerKey, mechanismKey, sasl.OAuthBearer, ClientIDKey))
+		return s.errorAt(issuerKey, fmt.Errorf("%s needs %s=%s and %s", issuerKey, mechanismKey, sasl.OAuthBearer, clientIDKey))
 	}
 	if err := sasl.CheckLoginURL(cfg.Issuer); err != nil {
-		return s.errorAt(IssuerKey, fmt.Errorf("%s %w", IssuerKey, err))
+		return s.errorAt(issuerKey, fmt.Errorf("%s %w", issuerKey, err))
 	}
 	var jaas sasl.JAAS
 	if line, ok := s.get(jaasKey); ok {
@@ -36,7 +36,9 @@ func (s settings) signOn(c *Connection, mechanism string) (err error) {
 		return s.errorAt(jaasKey, fmt.Errorf("%s %w", jaasKey, err))
 	}
 	profile := strings.TrimSuffix(s.file, filepath.Ext(s.file))
-	c.SignOn = &sso.File{Provider: sso.NewProvider(cfg), Path: profile + ".token", Command: "kserver login --profile " + filepath.Base(profile)}
+	c.SignOn = &sso.File{
+		Provider: sso.NewProvider(cfg), Path: profile + ".token", Command: "kserver login --profile " + filepath.Base(profile),
+	}
 	c.Login, c.Notices = sasl.NewBearerClient(jaas, c.SignOn.AccessToken), jaas.Unused()
 	return nil
 }

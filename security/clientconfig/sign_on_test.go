@@ -20,8 +20,10 @@ func TestSignOnTrustsTheProvidersCA(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	dir := t.TempDir()
-	ca := certificatestest.File(t, dir, "ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
-	profile := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n" + ClientIDKey + "=cli\n" + IssuerKey + "=" + server.URL + "\n"
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	ca := certificatestest.File(t, dir, "ca.pem", string(certificate))
+	profile := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n" +
+		clientIDKey + "=cli\n" + issuerKey + "=" + server.URL + "\n"
 	trust := "sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required " +
 		`ssl.truststore.type="PEM" ssl.truststore.location="` + ca + `";`
 	for text, want := range map[string]string{profile: "unknown authority", profile + trust: "404"} {

@@ -16,7 +16,8 @@ import (
 func loggedIn(t *testing.T) (*ssotest.Provider, *File) {
 	t.Parallel()
 	p := ssotest.New(t)
-	f := &File{Provider: NewProvider(Config{Issuer: p.URL, ClientID: "cli"}), Path: filepath.Join(t.TempDir(), "prod.token"), Command: "LOGIN"}
+	path := filepath.Join(t.TempDir(), "prod.token")
+	f := &File{Provider: NewProvider(Config{Issuer: p.URL, ClientID: "cli"}), Path: path, Command: "LOGIN"}
 	if err := f.Login(t.Context(), func(string, string) {}); err != nil {
 		t.Fatal(err)
 	}

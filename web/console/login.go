@@ -71,12 +71,10 @@ func (h *handler) askForLogin(w http.ResponseWriter, r *http.Request, err error)
 		to += "?next=" + url.QueryEscape(next)
 	}
 	if f, ok := errors.AsType[*failure](err); ok {
-		status := f.status
 		if errors.Is(f, sso.ErrLoggedOut) {
 			h.sessions.End(w, r)
-			status = http.StatusForbidden
 		}
-		h.renderLogin(w, r, status, loginForm{Next: next, Problem: f.message})
+		h.renderLogin(w, r, f.status, loginForm{Next: next, Problem: f.message})
 		return
 	}
 	http.Redirect(w, r, to, http.StatusSeeOther)
@@ -106,7 +104,7 @@ func (h *handler) renderLogin(w http.ResponseWriter, r *http.Request, status int
 	} else if !form.Passwords {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		h.fail(v, problem(http.StatusUnauthorized,
-			"This cluster accepts only OAuth tokens. Set console.oidc.client.id, or send a valid token in the header Authorization: Bearer."))
+			"This cluster accepts only OAuth tokens. Set console.oidc.client.id, or send a token in the header Authorization: Bearer."))
 		return
 	}
 	if err := h.render(v, status, "login", form); err != nil {

@@ -60,7 +60,7 @@ func (h *handler) beginSignOn(w http.ResponseWriter, r *http.Request) {
 	}
 	begun, page, err := h.provider.Begin(r.Context(), web.Origin(r)+callbackPath)
 	if err != nil {
-		h.renderLogin(w, r, http.StatusServiceUnavailable, loginForm{Next: next, Problem: sentence(err.Error())})
+		h.renderLogin(w, r, http.StatusServiceUnavailable, loginForm{Next: next, Problem: providerFailure(err).message})
 		return
 	}
 	http.SetCookie(w, attempt{begun, next}.cookie(int(attemptTimeout.Seconds())))
@@ -75,7 +75,8 @@ func (h *handler) finishSignOn(w http.ResponseWriter, r *http.Request) {
 	}
 	a, ok := attemptOf(r)
 	if !ok { // the cookie stays, so that a forged callback cannot cancel a login
-		h.renderLogin(w, r, http.StatusForbidden, loginForm{Problem: "This login has expired, or began in another browser or tab. Log in again."})
+		form := loginForm{Problem: "This login has expired, or began in another browser or tab. Log in again."}
+		h.renderLogin(w, r, http.StatusForbidden, form)
 		return
 	}
 	http.SetCookie(w, attempt{}.cookie(-1))
@@ -92,7 +93,7 @@ func (h *handler) finishSignOn(w http.ResponseWriter, r *http.Request) {
 func (h *handler) redeem(r *http.Request, a attempt) (web.Credentials, error) {
 	token, err := h.provider.Finish(r.Context(), a.Attempt, r.URL.Query())
 	if err != nil {
-		return web.Credentials{}, problem(http.StatusForbidden, "%s", sentence(err.Error()))
+		return web.Credentials{}, providerFailure(err)
 	}
 	_, err = h.verifyToken(r, token.Access)
 	return web.Credentials{Source: newTokenSession(h.provider, token)}, err
@@ -100,15 +101,23 @@ func (h *handler) redeem(r *http.Request, a attempt) (web.Credentials, error) {
 
 // signedOn returns the credentials and the caller of a session, both from its current token.
 //
-// Errors: web.ErrBusy, or a problem. That wraps sso.ErrLoggedOut if the session cannot go on.
+// Errors: web.ErrBusy, or a failure, which wraps sso.ErrLoggedOut if the session cannot go on.
 func (h *handler) signedOn(r *http.Request, s *tokenSession) (web.Credentials, web.Caller, error) {
 	token, err := s.renewed(r.Context())
 	if err != nil {
-		f := &failure{status: http.StatusServiceUnavailable, message: sentence(err.Error()), cause: err}
-		return web.Credentials{}, web.Caller{}, f
+		return web.Credentials{}, web.Caller{}, providerFailure(err)
 	}
 	caller, err := h.verifyToken(r, token)
 	return web.Credentials{Token: token, Source: s}, caller, err
+}
+
+// providerFailure words an error of package sso for a page.
+func providerFailure(err error) *failure {
+	f := &failure{status: http.StatusServiceUnavailable, message: sentence(err.Error()), cause: err}
+	if errors.Is(err, sso.ErrLoggedOut) {
+		f.status = http.StatusForbidden
+	}
+	return f
 }
 
 // verifyToken asks the broker whose token it is.

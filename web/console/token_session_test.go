@@ -22,7 +22,8 @@ import (
 // signOn returns a browser in which ann has logged in through a provider. Only ann may see the topic orders.
 func signOn(t *testing.T) (*ssotest.Provider, *browser) {
 	p := ssotest.New(t)
-	broker, _, _ := startBroker(t, append(p.Settings(), "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER",
+	broker, _, _ := startBroker(t, append(p.Settings(),
+		"listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER",
 		"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users", "User:ann")...)
 	_, address, _ := strings.Cut(broker.Listening()[0], "://")
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.SASL(oauth.Auth{Token: p.Token(nil)}.AsMechanism()))
@@ -34,7 +35,8 @@ func signOn(t *testing.T) (*ssotest.Provider, *browser) {
 		t.Fatal(err)
 	}
 	b := browse(t, address, Config{
-		Cluster: web.Cluster{Seeds: []string{address}, Mechanism: web.TokenMechanism}, SignOn: &sso.Config{Issuer: p.URL, ClientID: "console"},
+		Cluster: web.Cluster{Seeds: []string{address}, Mechanism: web.TokenMechanism},
+		SignOn:  &sso.Config{Issuer: p.URL, ClientID: "console"},
 	})
 	b.client = ssotest.Browser()
 	shows(t, b.post(http.StatusOK, signOnPath, url.Values{"next": {"/topics"}}), "orders")

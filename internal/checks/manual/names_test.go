@@ -15,7 +15,7 @@ var keysOfClients = strings.Fields(`
 	enable.metrics.push group.instance.id group.protocol isolation.level processing.guarantee sasl.mechanism security.protocol
 	batch.size linger.ms transactional.id transaction.timeout.ms bootstrap.servers socket.timeout.ms client.rack
 	client.id fetch.min.bytes max.partition.fetch.bytes fetch.max.wait.ms partitioner.rack.aware auto.offset.reset
-	auto.register.schemas normalize.schemas propagate.schema.tags
+	auto.register.schemas normalize.schemas propagate.schema.tags sasl.oauthbearer.issuer.url sasl.oauthbearer.client.id
 	basic.auth.credentials.source basic.auth.user.info bearer.auth.token schema.registry.ssl.truststore.location schema.registry.url`)
 
 // features are what kserver cluster features shows.
