@@ -94,6 +94,9 @@ const (
 	// TagSalt, in a DescribeUserScramCredentials request, is empty, and asks for the same tag in each credential of the response. That is
 	// the salt, which a SCRAM login reveals to everybody.
 	TagSalt = 10_077
+	// TagStoredKey, in a user of a DescribeUserScramCredentials request, is the StoredKey of a password (RFC 5802). If the client may set
+	// passwords, each credential of that user in the response has the same tag, with a boolean: whether the credential has this key.
+	TagStoredKey = 10_078
 	// TagAbsence, in the stored value of a copied offset, is an int64: for how many milliseconds the link's source has lacked it.
 	TagAbsence = 10_095
 	// TagAccounted, in the stored value of an offset, is an int32: how many of the topic's partitions are not new to the group.

@@ -7,6 +7,9 @@ import (
 	"kserver/security/acl"
 )
 
+// SuperUsers is the key of the principals that may do everything.
+const SuperUsers = "super.users"
+
 // permissionKeys are the broker keys of principals and authorization.
 var permissionKeys = []*Def{
 	obeyed(String, "authorizer.class.name", "", notNull{}, ReadOnly,

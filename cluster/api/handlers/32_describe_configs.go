@@ -3,6 +3,7 @@ package handlers
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,8 +17,8 @@ import (
 //
 // Returns the effective configs of topics, this broker, the cluster-wide broker default (name ""),
 // groups and client metrics subscriptions: all keys, or the requested keys that exist. For the log
-// level, see loggers.go. Unlike Kafka, it shows allow.everyone.if.no.acl.found to a request that names
-// the key, so that kserver acl add need not warn where a first ACL is harmless.
+// level, see loggers.go. Unlike Kafka, it shows allow.everyone.if.no.acl.found and super.users to a request
+// that names these keys, so that kserver's commands can tell whom a change of ACLs or users locks out or lets in.
 // v0 leaves is_default false, as Kafka 3.9 does · v1 source and synonyms (KIP-226) · v3 type and documentation (KIP-569) · v4 flexible.
 func handle32DescribeConfigs(b *Broker, r *Request) {
 	var req kmsg.DescribeConfigsRequest
@@ -73,6 +74,9 @@ func describeResource(b *Broker, rr *kmsg.DescribeConfigsRequestResource) ([]con
 				Source: configs.SourceStaticBroker, Type: configs.Boolean, ReadOnly: true,
 			})
 		}
+		if slices.Contains(rr.ConfigNames, configs.SuperUsers) {
+			entries = append(entries, describeSuperUsers(b))
+		}
 		return entries, nil
 	case metadata.ResourceBrokerLogger:
 		if rr.ResourceName == "" {
@@ -96,6 +100,17 @@ func describeResource(b *Broker, rr *kmsg.DescribeConfigsRequestResource) ([]con
 		return configs.DescribeGroup(b.Live.Current(), overrides), nil
 	}
 	return nil, &protocol.Error{Code: protocol.InvalidRequest, Message: protocol.InvalidRequest.Message()}
+}
+
+func describeSuperUsers(b *Broker) configs.Entry {
+	var principals []string
+	for _, p := range b.Configs.SuperUsers {
+		principals = append(principals, p.String())
+	}
+	return configs.Entry{
+		Name: configs.SuperUsers, Value: new(strings.Join(principals, ";")),
+		Source: configs.SourceStaticBroker, Type: configs.String, ReadOnly: true,
+	}
 }
 
 func describeTopicConfigs(b *Broker, image *metadata.MetadataImage, name string) ([]configs.Entry, *protocol.Error) {
