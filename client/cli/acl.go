@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -19,6 +20,8 @@ const aclHelp = `List, add and remove ACLs (access control lists). An ACL allows
 group, a transactional id or the cluster. An operation that no ACL allows is denied. A deny ACL takes
 precedence over allow ACLs.
 
+--user Group:NAME means all users whose OAuth token has the group NAME. --group means a consumer group.
+
 These are the operations for each resource type:
 
   topic              read write create delete alter describe describe_configs alter_configs
@@ -27,7 +30,8 @@ These are the operations for each resource type:
   cluster            create alter describe cluster_action describe_configs alter_configs idempotent_write
 
 The word all means every operation. A user who may read, write, delete or alter a resource may also describe
-it. ACLs are enforced only while the brokers have the setting
+it. On the cluster, each of alter, alter_configs and cluster_action amounts to control of the whole cluster.
+ACLs are enforced only while the brokers have the setting
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer.`
 
 func newACLCommand(environ []string) *cobra.Command {
@@ -84,7 +88,7 @@ type aclFlags struct {
 func (a *aclFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&a.user, "user", "", "ACLs for the user with this `name` or principal; * means all users")
+	f.StringVar(&a.user, "user", "", "ACLs for the user with this `name` or principal, or for Group:NAME; * means all users")
 	f.StringVar(&a.host, "host", "", "ACLs for clients at this IP `address` or in this subnet only")
 	f.StringVar(&a.topic, "topic", "", "ACLs on the topic with this `name`; * means all topics")
 	f.StringVar(&a.group, "group", "", "ACLs on the group with this `name`; * means all groups")
@@ -263,6 +267,29 @@ func (cc *clusterClient) describeACLs(ctx context.Context, req kmsg.DescribeACLs
 	return lines, nil
 }
 
+// deleteACLs removes exactly these ACLs.
+func (cc *clusterClient) deleteACLs(ctx context.Context, lines []aclLine) error {
+	if len(lines) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrDeleteACLsRequest()
+	for _, l := range lines {
+		c := l.creation()
+		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
+			ResourceType: c.ResourceType, ResourceName: &c.ResourceName, ResourcePatternType: c.ResourcePatternType,
+			Principal: &c.Principal, Host: &c.Host, Operation: c.Operation, PermissionType: c.PermissionType,
+		})
+	}
+	resp, err := req.RequestWith(ctx, cc.cl)
+	for i := 0; err == nil && i < len(resp.Results); i++ {
+		err = brokerError("ACLs", resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+		for _, match := range resp.Results[i].MatchingACLs {
+			err = errors.Join(err, brokerError("ACLs", match.ErrorCode, match.ErrorMessage))
+		}
+	}
+	return err
+}
+
 func newACLAddCommand(c *connection) *cobra.Command {
 	var a aclFlags
 	cmd := &cobra.Command{
@@ -270,6 +297,7 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		Short: "Add ACLs that allow or deny operations for a user",
 		Example: `  kserver acl add --user ann --topic orders read write
   kserver acl add --user ann --group orders- --prefixed read
+  kserver acl add --user 'Group:data science' --topic orders read
   kserver acl add --user '*' --topic payments --deny all`,
 	}
 	a.add(cmd)
@@ -283,7 +311,7 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		switch {
 		case err != nil:
 			return err
-		case principalOf(a.user) == userPrefix:
+		case principalOf(a.user) == userPrefix, a.user == groupPrefix:
 			return client.Usagef("give the user of the ACL with --user")
 		case name == nil:
 			return client.Usagef("give the resource of the ACL with --topic, --group, --transactional-id or --cluster")
@@ -303,7 +331,6 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		warnOfUnmatched(s.out, req.Creations[0])
 		if err := s.cluster.need(ctx, "adding ACLs", kmsg.CreateACLs); err != nil {
 			return err
 		}
@@ -312,7 +339,8 @@ func newACLAddCommand(c *connection) *cobra.Command {
 			acls = append(acls,
 				newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
 		}
-		if s.warnOfLockout(ctx, &a, acls) && !*dryRun {
+		s.warnOfNewACLs(ctx, acls)
+		if s.warnOfFirstACL(ctx, &a, acls) && !*dryRun {
 			if err := s.askConsent("Continue?"); err != nil {
 				return err
 			}
@@ -337,22 +365,6 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		return showACLs(s.out, acls)
 	})
 	return cmd
-}
-
-// warnOfUnmatched warns of a new ACL that brokers accept, although it is unlikely to apply to anyone.
-func warnOfUnmatched(out *output, r kmsg.CreateACLsRequestCreation) {
-	if name, isUser := strings.CutPrefix(r.Principal, userPrefix); !isUser {
-		out.note("warning: %s matches nobody with the standard authorizer, which knows only users", r.Principal)
-	} else if strings.HasPrefix(strings.ToLower(name), "user:") || name != strings.TrimSpace(name) {
-		out.note("warning: %s matches only a user whose name is %q", r.Principal, name)
-	}
-	if r.Host != acl.Wildcard && !(&acl.Binding{Host: r.Host}).Hosts().IsValid() {
-		out.note("warning: the host %s matches no client: brokers compare IP addresses", r.Host)
-	}
-	all := r.ResourceName == acl.Wildcard && r.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral
-	if !all && strings.Contains(r.ResourceName, acl.Wildcard) {
-		out.note("warning: the * in %q is no wildcard here; give * alone, or the beginning of the names with --prefixed", r.ResourceName)
-	}
 }
 
 func newACLRemoveCommand(c *connection) *cobra.Command {

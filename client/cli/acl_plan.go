@@ -67,6 +67,11 @@ func (l aclLine) String() string {
 	return text + " " + l.Operation + " on " + l.on()
 }
 
+// sortACLs sorts ACLs by their descriptions.
+func sortACLs(lines []aclLine) {
+	slices.SortFunc(lines, func(a, b aclLine) int { return strings.Compare(a.String(), b.String()) })
+}
+
 // on returns a description of the ACL's resource.
 func (l aclLine) on() string {
 	kind := strings.ReplaceAll(l.Resource, "_", " ")
@@ -142,6 +147,16 @@ func ruleSet(lines []aclLine) (set acl.Set) {
 		set = set.With(id, l.rule())
 	}
 	return set
+}
+
+// creation converts the ACL for a request.
+func (l aclLine) creation() kmsg.CreateACLsRequestCreation {
+	r := l.rule()
+	return kmsg.CreateACLsRequestCreation{
+		ResourceType: kmsg.ACLResourceType(r.Resource), ResourceName: r.Name, ResourcePatternType: kmsg.ACLResourcePatternType(r.Pattern),
+		Principal: r.Principal, Host: r.Host,
+		Operation: kmsg.ACLOperation(r.Operation), PermissionType: kmsg.ACLPermissionType(r.Permission),
+	}
 }
 
 // rule converts the ACL for the authorizer. An ACL with values that kserver does not know has no

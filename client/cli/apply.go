@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -18,16 +19,20 @@ import (
 	"kserver/internal/clock"
 )
 
-const applyHelp = `Make the topics, their settings, the ACLs and the quotas of the cluster match a YAML file, and show the
-differences. kserver export writes such a file:
+const applyHelp = `Make the topics, their settings, the users, the ACLs and the quotas of the cluster match a YAML file, and
+show the differences. kserver export writes such a file:
 
   topics:
     - name: orders
       partitions: 6                 # optional, like replicas and config
       replicas: 3
       config: {retention.ms: 86400000}
+  users:
+    - name: ann
+      password_file: secrets/ann    # or password_env: VARIABLE; with neither, the password stays as it is
+      mechanisms: [scram-sha-512]   # optional: by default those that the user has, and both for a new user
   acls:
-    - principal: User:ann           # optional: host, permission (allow or deny)
+    - principal: User:ann           # or Group:NAME; optional: host, permission (allow or deny)
       resource: topic               # or group, transactional_id, cluster
       name: orders                  # optional: pattern (literal or prefixed)
       operations: [read, write]
@@ -35,36 +40,57 @@ differences. kserver export writes such a file:
     - user: ann                     # or client_id, both, or ip
       limits: {producer_byte_rate: 1048576}
 
-The file may also have Strimzi's KafkaTopic documents. Other Kubernetes objects are named and skipped.
+A password is the first line of its file or variable. The name of the file is relative to --password-dir,
+or else to the YAML file. An unchanged password changes nothing. Apache Kafka and kserver before 0.10.0
+cannot tell that, so there each run sets it again. The password of the nodes, and your own, is changed
+only with kserver user add.
+
+The file may also have Strimzi's KafkaTopic and KafkaUser documents. Other Kubernetes objects are named and
+skipped. A KafkaUser with tls or tls-external is User:CN=NAME, and gets no certificate. One with
+scram-sha-512 gets a password only with --password-dir: from the file SECRET/KEY, or from NAME/password if
+Strimzi has generated it.
 
 The file and all changes are checked first. If one is invalid, nothing changes. A topic cannot get fewer
 partitions, and its replicas are changed with kserver topic alter --replicas.
 
-What the file does not list stays, unless --prune names its kind. Internal topics and _schemas always
-stay. With --prefix, --prune covers only the topics, the resources of ACLs, and the users and client ids
-of quotas whose names begin so.
+What the file does not list stays, unless --prune names its kind. Internal topics, _schemas, super users,
+the users of the nodes, and your own user always stay. The ACLs and quotas of a removed user are named, and
+--prune acls,quotas removes them too.
+
+With --prefix, the file is a team's. It may list, and --prune may delete, only:
+
+  topics  whose names begin with the prefix
+  acls    that allow anybody to use topics, groups or transactional ids with the prefix, except
+          alter_configs and all on groups; no denials
+  users   with the prefix, and with a password_file in --password-dir whose name has the prefix too
+
+Only an administrator sets quotas, and changes a super user or a user who has ACLs outside the prefix. If
+some users of the prefix have quotas, a new one needs its own first. The cluster must deny what no ACL allows.
 
 With --dry-run, the exit code is 6 if there is anything to change.`
 
 // prunable are the values of --prune.
-var prunable = []string{"topics", "settings", "acls", "quotas"}
+var prunable = []string{"topics", "settings", "users", "acls", "quotas"}
 
 func newApplyCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Make topics, their settings, ACLs and quotas match a YAML file",
+		Short: "Make topics, their settings, users, ACLs and quotas match a YAML file",
 		Long:  applyHelp,
-		Example: "  kserver apply -f cluster.yaml --dry-run\n  kserver apply -f cluster.yaml\n" +
-			"  kserver apply -f cluster.yaml --prune settings,acls,quotas\n  kserver apply -f shop.yaml --prune topics --prefix shop.",
+		Example: `  kserver apply -f cluster.yaml --dry-run
+  kserver apply -f cluster.yaml
+  kserver apply -f cluster.yaml --prune settings,users,acls,quotas
+  kserver apply -f shop.yaml --prefix shop- --password-dir /run/secrets --prune users,acls`,
 		Args: exactly(),
 	}
 	c := newConnection(cmd, environ)
 	c.outputFlag(cmd)
 	file := cmd.Flags().StringP("file", "f", "", "read this YAML `file`; - is standard input")
 	prune := cmd.Flags().StringSlice("prune", nil,
-		"also delete what the file does not list, of these `kinds`: topics (with their records), settings, acls, quotas")
+		"also delete what the file does not list, of these `kinds`: topics (with their records), settings, users, acls, quotas")
 	completeWith(cmd, "prune", prunable...)
-	prefixes := cmd.Flags().StringArray("prefix", nil, "limit --prune to the names that begin with this `text`; may be repeated")
+	prefixes := cmd.Flags().StringArray("prefix", nil, "refuse everything outside the names that begin with this `text`; may be repeated")
+	passwordDir := cmd.Flags().String("password-dir", "", "read the files of passwords only from this `directory`")
 	dryRun := dryRunFlag(cmd)
 	confirmFlag(cmd)
 	var m *Manifest
@@ -72,13 +98,18 @@ func newApplyCommand(environ []string) *cobra.Command {
 		if m, err = readManifest(*file, cmd.InOrStdin()); err != nil {
 			return err
 		}
-		return cmp.Or(checkPrefixes(m, *prefixes), checkPrune(m, *prune))
+		f := fence(*prefixes)
+		return cmp.Or(f.validate(*prune), checkPasswordDir(cmd, *passwordDir), checkPrune(m, *prune), f.check(m, *passwordDir))
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
 		for _, skipped := range m.Skipped {
 			s.out.note("warning: %s", skipped)
 		}
-		d := differ{session: s, prune: *prune, prefixes: *prefixes, kept: make(map[string]int)}
+		sources := passwordSources{dir: *passwordDir, manifestDir: filepath.Dir(*file), getenv: c.getenv}
+		if err := sources.readPasswords(m.Users, s.out); err != nil {
+			return err
+		}
+		d := differ{session: s, prune: *prune, fence: *prefixes, kept: make(map[string]int)}
 		if err := d.compare(ctx, m); err != nil {
 			return err
 		}
@@ -109,7 +140,9 @@ func readManifest(file string, stdin io.Reader) (m *Manifest, err error) {
 
 // checkPrune refuses to delete unless the file says what should remain.
 func checkPrune(m *Manifest, kinds []string) error {
-	listed := map[string]bool{"topics": m.Topics != nil, "settings": m.Topics != nil, "acls": m.ACLs != nil, "quotas": m.Quotas != nil}
+	listed := map[string]bool{
+		"topics": m.Topics != nil, "settings": m.Topics != nil, "users": m.Users != nil, "acls": m.ACLs != nil, "quotas": m.Quotas != nil,
+	}
 	for _, kind := range kinds {
 		switch {
 		case !slices.Contains(prunable, kind):
@@ -125,16 +158,13 @@ func checkPrune(m *Manifest, kinds []string) error {
 	return nil
 }
 
-// checkPrefixes refuses prefixes that cannot be meant for this file.
-func checkPrefixes(m *Manifest, prefixes []string) error {
-	owned := func(t ManifestTopic) bool { return hasAnyPrefix(t.Name, prefixes) }
-	switch {
-	case slices.Contains(prefixes, ""): // such as a variable that is not set
-		return client.Usagef("--prefix is empty, and would match all names")
-	case strings.ContainsAny(strings.Join(prefixes, ""), "*,"):
-		return client.Usagef("--prefix takes no pattern or list: give the beginning of the names, and repeat the flag for more")
-	case len(prefixes) > 0 && len(m.Topics) > 0 && !slices.ContainsFunc(m.Topics, owned):
-		return client.Failf(client.ExitFailed, "no topic of the file begins with %s; nothing was changed", strings.Join(prefixes, " or "))
+// checkPasswordDir refuses a wrong directory, in which the Secrets that Strimzi generates would merely seem to be missing.
+func checkPasswordDir(cmd *cobra.Command, dir string) error {
+	if !cmd.Flags().Changed("password-dir") {
+		return nil
+	}
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return client.Usagef("--password-dir %q is not a directory", dir)
 	}
 	return nil
 }

@@ -22,45 +22,46 @@ import (
 // differ finds the steps from the state of a cluster to that of a Manifest.
 type differ struct {
 	*session
-	prune    []string
-	prefixes []string // of the names that the file owns; without any, it owns all
-	steps    []step
-	kept     map[string]int // by value of --prune: how much the file does not list
-	invalid  tally          // why the file cannot be applied
+	prune   []string
+	fence   fence
+	steps   []step
+	kept    map[string]int // by value of --prune: how much the file does not list
+	invalid tally          // why the file cannot be applied
+
+	prunedACLs   []aclLine
+	prunedQuotas []string // the entities that lose all their quotas
 
 	tiersAll bool // the cluster is known to tier all topics
 	waited   bool // a quota has delayed a step
 }
 
-// compare finds the steps. Those for ACLs are the last, because they may take away the caller's own permissions.
+// compare finds the steps. A new user gets its password after its quotas and denials. ACLs are removed last, because that may
+// take away the caller's own permissions.
 func (d *differ) compare(ctx context.Context, m *Manifest) (err error) {
 	if m.Topics != nil {
 		err = d.compareTopics(ctx, m.Topics)
 	}
-	if m.Quotas != nil && err == nil {
+	if m.Quotas != nil && !d.fence.exists() && err == nil {
 		err = d.compareQuotas(ctx, m.Quotas)
 	}
 	if m.ACLs != nil && err == nil {
 		err = d.compareACLs(ctx, m.ACLs)
 	}
+	if m.Users != nil && err == nil {
+		err = d.compareUsers(ctx, m.Users)
+	}
+	d.removeACLs(d.prunedACLs)
 	return err
 }
 
 // prunes reports whether to delete something of this kind that the file does not list, and otherwise counts it.
-// It does neither for a name that the file does not own.
-func (d *differ) prunes(kind, name string) bool {
-	if len(d.prefixes) > 0 && !hasAnyPrefix(name, d.prefixes) {
-		return false
-	}
+// The caller has checked that it is inside the fence.
+func (d *differ) prunes(kind string) bool {
 	asked := slices.Contains(d.prune, kind)
 	if !asked {
 		d.kept[kind]++
 	}
 	return asked
-}
-
-func hasAnyPrefix(name string, prefixes []string) bool {
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // add adds a step, unless it changes nothing.
@@ -94,7 +95,8 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 		d.alterTopic(ctx, t, listed[t.Name])
 	}
 	for _, t := range details.Sorted() {
-		if _, ok := listed[t.Topic]; !ok && !isSystemTopic(t) && d.prunes("topics", t.Topic) {
+		_, isListed := listed[t.Topic]
+		if !isListed && !isSystemTopic(t) && d.fence.checkName(t.Topic) == nil && d.prunes("topics") {
 			d.deleteTopic(t)
 		}
 	}
@@ -104,7 +106,7 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 // findHiddenTopics makes the file invalid if ACLs may hide topics that it owns. A team's user can rarely read the ACLs, so
 // with prefixes it only has to see any name that begins so.
 func (d *differ) findHiddenTopics(ctx context.Context) error {
-	if len(d.prefixes) == 0 {
+	if !d.fence.exists() {
 		_, err := d.cluster.visibleACLs(ctx, &d.invalid)
 		return err
 	}
@@ -114,10 +116,10 @@ func (d *differ) findHiddenTopics(ctx context.Context) error {
 	} else if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 		return err
 	}
-	for _, prefix := range d.prefixes {
+	for _, prefix := range d.fence {
 		acls = append(acls, aclLine{Resource: "topic", Pattern: "prefixed", Name: prefix})
 	}
-	return d.cluster.findHiddenTopics(ctx, acls, d.prefixes, &d.invalid)
+	return d.cluster.findHiddenTopics(ctx, acls, d.fence, &d.invalid)
 }
 
 func (d *differ) createTopic(t ManifestTopic) {
@@ -209,7 +211,7 @@ func (d *differ) alterTopic(ctx context.Context, have, want ManifestTopic) {
 		}
 	}
 	r := resource{kmsg.ConfigResourceTypeTopic, name}
-	change := d.compareValues(&part, "settings", name, have.Config, config)
+	change := d.compareValues(&part, "settings", have.Config, config)
 	d.add(part, want.Where, func(ctx context.Context, validate bool) (err error) {
 		if !change.empty() { // first, because new partitions may throttle the next request
 			err = d.cluster.alterConfig(ctx, r, change, validate)
@@ -259,8 +261,8 @@ func (d *differ) deleteTopic(t kadm.TopicDetail) {
 	d.steps[len(d.steps)-1].losses = func() []command.Loss { return d.cluster.deletionLosses(t) }
 }
 
-// compareValues returns the change from have to want, and adds it to part. It unsets keys if prunes(kind, name) says so.
-func (d *differ) compareValues(part *command.PlanPart, kind, name string, have, want map[string]string) configChange {
+// compareValues returns the change from have to want, and adds it to part. It unsets keys if prunes(kind) says so.
+func (d *differ) compareValues(part *command.PlanPart, kind string, have, want map[string]string) configChange {
 	change := configChange{values: want}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		switch old, ok := have[key]; {
@@ -274,7 +276,7 @@ func (d *differ) compareValues(part *command.PlanPart, kind, name string, have, 
 		change.set = append(change.set, key)
 	}
 	for _, key := range slices.Sorted(maps.Keys(have)) {
-		if _, ok := want[key]; !ok && d.prunes(kind, name) {
+		if _, ok := want[key]; !ok && d.prunes(kind) {
 			part.Remove(key, have[key])
 			change.unset = append(change.unset, key)
 		}
@@ -329,7 +331,13 @@ func (d *differ) compareQuotas(ctx context.Context, want []manifestQuota) error 
 
 func (d *differ) alterQuota(have map[string]string, want manifestQuota) {
 	part := command.NewPart("quota", want.Entity.String(), "changed")
-	change := d.compareValues(&part, "quotas", deref(cmp.Or(want.Entity.User, want.Entity.ClientID)), have, want.Limits)
+	change := d.compareValues(&part, "quotas", have, want.Limits)
+	if len(want.Limits) == 0 && len(change.unset) > 0 {
+		d.prunedQuotas = append(d.prunedQuotas, want.Entity.String())
+	}
+	if len(change.set) > 0 {
+		want.Entity.warnOfGroup(d.out)
+	}
 	var ops []kadm.AlterClientQuotaOp
 	for _, key := range slices.Concat(change.set, change.unset) {
 		value, _ := strconv.ParseFloat(want.Limits[key], 64) // ParseManifest has checked it
@@ -338,76 +346,4 @@ func (d *differ) alterQuota(have map[string]string, want manifestQuota) {
 	d.add(part, want.where, func(ctx context.Context, validate bool) error {
 		return d.cluster.alterQuotas(ctx, want.Entity, ops, validate)
 	})
-}
-
-func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
-	have, err := d.cluster.describeACLs(ctx, new(aclFlags).describe())
-	if errors.Is(err, kerr.SecurityDisabled) && len(entries) == 0 {
-		return nil // without an authorizer there are none
-	}
-	exists, wanted := make(map[aclLine]bool), make(map[aclLine]bool)
-	for _, l := range have {
-		exists[l] = true
-	}
-	added, create := command.NewPart("acl", "", "added"), kmsg.NewPtrCreateACLsRequest()
-	for _, entry := range entries {
-		lines, _ := entry.lines() // ParseManifest has checked it
-		for _, l := range lines {
-			if !exists[l] && !wanted[l] {
-				warnOfUnmatched(d.out, l.creation())
-				added.Add(l.String(), "a rule")
-				create.Creations = append(create.Creations, l.creation())
-			}
-			wanted[l] = true
-		}
-	}
-	d.add(added, "", func(ctx context.Context, validate bool) error {
-		if validate {
-			return d.cluster.mayAlterCluster(ctx)
-		}
-		resp, err := create.RequestWith(ctx, d.cluster.cl)
-		for i := 0; err == nil && i < min(len(resp.Results), len(added.Changes)); i++ {
-			err = brokerError(added.Changes[i].What, resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
-		}
-		return err
-	})
-	removed, remove := command.NewPart("acl", "", "removed"), kmsg.NewPtrDeleteACLsRequest()
-	slices.SortFunc(have, func(a, b aclLine) int { return strings.Compare(a.String(), b.String()) })
-	for _, l := range have {
-		name := l.Name
-		if l.Resource == "cluster" { // it belongs to no prefix
-			name = ""
-		}
-		if c := l.creation(); !wanted[l] && d.prunes("acls", name) {
-			removed.Remove(l.String(), "a rule")
-			remove.Filters = append(remove.Filters, kmsg.DeleteACLsRequestFilter{
-				ResourceType: c.ResourceType, ResourceName: &c.ResourceName, ResourcePatternType: c.ResourcePatternType,
-				Principal: &c.Principal, Host: &c.Host, Operation: c.Operation, PermissionType: c.PermissionType,
-			})
-		}
-	}
-	d.add(removed, "", func(ctx context.Context, validate bool) error {
-		if validate {
-			return d.cluster.mayAlterCluster(ctx)
-		}
-		resp, err := remove.RequestWith(ctx, d.cluster.cl)
-		for i := 0; err == nil && i < len(resp.Results); i++ {
-			err = brokerError("ACLs", resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
-			for _, match := range resp.Results[i].MatchingACLs {
-				err = errors.Join(err, brokerError("ACLs", match.ErrorCode, match.ErrorMessage))
-			}
-		}
-		return err
-	})
-	return err
-}
-
-// creation converts the ACL for a request.
-func (l aclLine) creation() kmsg.CreateACLsRequestCreation {
-	r := l.rule()
-	return kmsg.CreateACLsRequestCreation{
-		ResourceType: kmsg.ACLResourceType(r.Resource), ResourceName: r.Name, ResourcePatternType: kmsg.ACLResourcePatternType(r.Pattern),
-		Principal: r.Principal, Host: r.Host,
-		Operation: kmsg.ACLOperation(r.Operation), PermissionType: kmsg.ACLPermissionType(r.Permission),
-	}
 }

@@ -47,6 +47,9 @@ var embeddedOperations = map[string]string{"topic describe/topic": "describe", "
 var operationNames = strings.NewReplacer(" ", " and ", "_configs", "Configs",
 	"alter", "Alter", "create", "Create", "delete", "Delete", "describe", "Describe", "read", "Read", "write", "Write")
 
+// askAdministrator is the advice where the missing permission would amount to the whole cluster.
+const askAdministrator = "ask an administrator to run this command for you, because the permission for it amounts to the whole cluster"
+
 // suggestACL adds to an authorization error the resources that were denied, and the commands that grant access.
 // The broker's error names neither the resource nor the operation.
 func (s *session) suggestACL(err error, args []string) error {
@@ -69,11 +72,16 @@ func (s *session) suggestACL(err error, args []string) error {
 	if kind == "topic" && name == "apply" && slices.Contains(flagValues(s.cmd, "prune"), "topics") {
 		ops += " delete"
 	}
+	givesControl := func(op string) bool { return wholeClusterOperations[op] != "" }
+	wholeCluster := kind == "cluster" && slices.ContainsFunc(strings.Fields(ops), givesControl)
 	if s.embedded != nil {
 		ops = cmp.Or(embeddedOperations[name+"/"+kind], ops)
 		resources := s.deniedResources(err, kind, ops, args)
 		needs := operationNames.Replace(ops) + " on the " + kind + " " + strings.Join(resources, ", ")
-		return &command.Denied{Needs: strings.TrimSpace(needs), Cause: err}
+		return &command.Denied{Needs: strings.TrimSpace(needs), WholeCluster: wholeCluster, Cause: err}
+	}
+	if wholeCluster {
+		return &client.Failure{Code: client.ExitCode(err), Message: err.Error() + "\nkserver: " + askAdministrator, Cause: err}
 	}
 	message, user := err.Error(), command.Quote(cmp.Or(s.conn.User(), "USER"))
 	for _, resource := range s.deniedResources(err, kind, ops, args) {

@@ -7,6 +7,7 @@
 // failure.go (errors), output.go (tables and JSON), plan.go (--dry-run), await.go and meter.go (long
 // operations and their progress) and reassign*.go (planning, checking and throttling moves of replicas).
 // denied.go explains authorization errors, and manifest.go is the file of export and apply.
+// apply_fence.go decides what apply --prefix may change.
 // registry.go finds a schema registry and the login for it.
 // ask.go repeats a check for --wait, and external.go serves the commands that other packages define.
 // What other programs need too is in package client.

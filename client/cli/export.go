@@ -19,9 +19,9 @@ import (
 	"kserver/client"
 )
 
-const exportHelp = `Print the topics with their own settings, the ACLs and the quotas as YAML, for kserver apply. The same
-state always gives the same file. Internal topics, _schemas and the throttles of reassignments are left
-out, and so is the section acls if the cluster has no authorizer.
+const exportHelp = `Print the topics with their own settings, the users, the ACLs and the quotas as YAML, for kserver apply. The
+same state always gives the same file. Passwords, internal topics, _schemas and the throttles of reassignments
+are left out, and so is the section acls if the cluster has no authorizer.
 
 "inherited" lists what a topic has from its brokers, if that is not Kafka's default and decides which
 records it accepts and keeps. kserver apply sets such a value on a new topic that would get another.
@@ -33,7 +33,7 @@ see, and lists the rest under "incomplete". kserver apply deletes nothing with s
 func newExportCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "export",
-		Short:   "Print topics, their settings, ACLs and quotas as YAML",
+		Short:   "Print topics, their settings, users, ACLs and quotas as YAML",
 		Long:    exportHelp,
 		Example: "  kserver export > cluster.yaml",
 		Args:    exactly(),
@@ -53,6 +53,9 @@ func newExportCommand(environ []string) *cobra.Command {
 		for _, err := range hidden.errs {
 			m.Incomplete = append(m.Incomplete, err.Error())
 			s.out.note("warning: the file is incomplete: %v", err)
+		}
+		if m.Users == nil {
+			s.out.note("the file lacks the users, because the cluster does not list them")
 		}
 		var uncarried, translated []string
 		for _, t := range m.Topics {
@@ -89,11 +92,35 @@ func export(ctx context.Context, cc *clusterClient) (m Manifest, hidden tally, e
 		err = nil
 	}
 	for _, q := range m.Quotas {
-		if user := q.Entity.User; user != nil && userName(*user) != *user {
-			*user = userPrefix + *user // apply removes one prefix
+		if user := q.Entity.User; user != nil {
+			*user = exportedName(*user)
 		}
 	}
+	if err == nil {
+		m.Users, err = cc.exportUsers(ctx)
+	}
 	return m, hidden, err
+}
+
+// exportedName returns the text that apply reads as this user's name. apply removes one userPrefix.
+func exportedName(user string) string {
+	if userName(user) != user {
+		return userPrefix + user
+	}
+	return user
+}
+
+// exportUsers returns the names of the users. It returns nil if the cluster does not list them, as managed services may not.
+func (cc *clusterClient) exportUsers(ctx context.Context) ([]manifestUser, error) {
+	stored, err := cc.readUsers(ctx)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) || client.ExitCode(err) == client.ExitUnsupported {
+		return nil, nil
+	}
+	users := []manifestUser{}
+	for _, u := range stored.Sorted() {
+		users = append(users, manifestUser{Name: exportedName(u.User)})
+	}
+	return users, err
 }
 
 // visibleACLs returns the ACLs, or nil if there is no authorizer. It adds to hidden what they hide from the caller.
@@ -205,7 +232,9 @@ func groupACLs(lines []aclLine) []manifestACL {
 	acls := []manifestACL{}
 	for i, l := range lines {
 		if i == 0 || !slices.Equal(key(l), key(lines[i-1])) {
-			acls = append(acls, manifestACL{l.Principal, l.Host, l.Permission, l.Resource, l.Name, l.Pattern, nil})
+			acls = append(acls, manifestACL{
+				Principal: l.Principal, Host: l.Host, Permission: l.Permission, Resource: l.Resource, Name: l.Name, Pattern: l.Pattern,
+			})
 		}
 		last := &acls[len(acls)-1]
 		last.Operations = append(last.Operations, l.Operation)

@@ -22,6 +22,7 @@ type Manifest struct {
 	// Incomplete lists what export was not allowed to see.
 	Incomplete []string               `yaml:"incomplete,omitempty"`
 	Topics     section[ManifestTopic] `yaml:"topics,omitempty"`
+	Users      section[manifestUser]  `yaml:"users,omitempty"`
 	ACLs       section[manifestACL]   `yaml:"acls,omitempty"`
 	Quotas     section[manifestQuota] `yaml:"quotas,omitempty"`
 	// Skipped names the Kubernetes objects of the file that are not applied, and says why.
@@ -32,6 +33,13 @@ type section[T any] []T
 
 // IsZero implements yaml.IsZeroer, so that an empty section is written.
 func (s section[T]) IsZero() bool { return s == nil }
+
+// declare makes a missing section an empty one.
+func (s *section[T]) declare() {
+	if *s == nil {
+		*s = section[T]{}
+	}
+}
 
 // ManifestTopic is a topic with its own settings. A count of 0 means the cluster's default for a new topic, and
 // no change for an existing one.
@@ -79,6 +87,7 @@ type manifestACL struct {
 	Name       string   `yaml:"name"`
 	Pattern    string   `yaml:"pattern,omitempty"`
 	Operations []string `yaml:"operations,flow"`
+	where      string
 }
 
 type manifestQuota struct {
@@ -97,12 +106,12 @@ func ParseManifest(file string, text []byte) (*Manifest, error) {
 	switch {
 	case err != nil:
 		return nil, yamlError(file, err)
-	case p.hasSections || p.Topics != nil:
+	case p.hasSections || p.hasObjects:
 		return &p.Manifest, errors.Join(p.errs...)
 	case len(p.Skipped) > 0:
 		return nil, fmt.Errorf("%s has nothing to apply\n%s", file, strings.Join(p.Skipped, "\n"))
 	}
-	return nil, fmt.Errorf("%s is empty; give topics, acls or quotas", file)
+	return nil, fmt.Errorf("%s is empty; give topics, users, acls or quotas", file)
 }
 
 // manifestParser collects the documents of a file.
@@ -110,8 +119,9 @@ type manifestParser struct {
 	Manifest
 	file        string
 	hasSections bool           // a document in kserver's own format was added
-	cluster     string         // the cluster that Strimzi's topics name
-	seen        map[string]int // the line of each topic and quota
+	hasObjects  bool           // a KafkaTopic or KafkaUser was added
+	cluster     string         // the cluster that Strimzi's objects name
+	seen        map[string]int // the line of each topic, user and quota
 	repeated    repeatedKeys
 	errs        []error // of single entries
 }
@@ -122,14 +132,14 @@ func (p *manifestParser) addDocument(document yamlPart) error {
 	switch err := document.node.Decode(&o); {
 	case err != nil:
 		return err
-	case o.Kind == "List" || o.Kind == "KafkaTopicList":
+	case o.Kind == "List" || o.Kind == "KafkaTopicList" || o.Kind == "KafkaUserList":
 		return p.addList(document)
 	case o.Kind != "":
 		return p.addObject(document)
 	case p.repeated[document.node] != nil:
 		return p.repeated[document.node]
 	case p.hasSections:
-		return fmt.Errorf("line %d: a second document has topics, acls or quotas; put them in one", document.node.Line)
+		return fmt.Errorf("line %d: a second document has topics, users, acls or quotas; put them in one", document.node.Line)
 	}
 	return p.addSections(document)
 }
@@ -137,25 +147,26 @@ func (p *manifestParser) addDocument(document yamlPart) error {
 // addSections adds a document in kserver's own format.
 func (p *manifestParser) addSections(document yamlPart) error {
 	var m Manifest
-	var entries struct{ Topics, ACLs, Quotas []yaml.Node }
+	var entries struct{ Topics, Users, ACLs, Quotas []yaml.Node }
 	if err := cmp.Or(normalizeValues(document.node, "", ""), document.strict(&m), document.node.Decode(&entries)); err != nil {
 		return err
 	}
-	p.hasSections, p.Incomplete, p.ACLs, p.Quotas = true, m.Incomplete, m.ACLs, m.Quotas
-	if p.Topics == nil && m.Topics != nil {
-		p.Topics = section[ManifestTopic]{}
-	}
-	for i, t := range m.Topics {
-		p.addTopic(entries.Topics[i].Line, t)
-	}
-	for i, a := range p.ACLs {
-		_, err := a.lines()
-		p.check(entries.ACLs[i].Line, "", err)
-	}
-	for i, q := range p.Quotas {
-		p.Quotas[i].where = p.check(entries.Quotas[i].Line, q.Entity.String(), q.check())
-	}
+	p.hasSections, p.Incomplete = true, m.Incomplete
+	addSection(&p.Topics, m.Topics, entries.Topics, p.addTopic)
+	addSection(&p.Users, m.Users, entries.Users, p.addUser)
+	addSection(&p.ACLs, m.ACLs, entries.ACLs, p.addACL)
+	addSection(&p.Quotas, m.Quotas, entries.Quotas, p.addQuota)
 	return nil
+}
+
+// addSection declares all if the document has that section, and calls add for each of its entries.
+func addSection[T any](all *section[T], entries section[T], nodes []yaml.Node, add func(line int, entry T)) {
+	if entries != nil {
+		all.declare()
+	}
+	for i, entry := range entries {
+		add(nodes[i].Line, entry)
+	}
 }
 
 func (p *manifestParser) addTopic(line int, t ManifestTopic) {
@@ -168,6 +179,23 @@ func (p *manifestParser) addTopic(line int, t ManifestTopic) {
 	}
 	t.Where = p.check(line, "topic "+strings.ReplaceAll(t.Name, ".", "_"), t.Check()) // to Kafka, a.b is a_b
 	p.Topics = append(p.Topics, t)
+}
+
+func (p *manifestParser) addUser(line int, u manifestUser) {
+	u.Name = userName(u.Name)
+	u.where = p.check(line, "password of "+u.Name, u.check())
+	p.Users = append(p.Users, u)
+}
+
+func (p *manifestParser) addACL(line int, a manifestACL) {
+	_, err := a.lines()
+	a.where = p.check(line, "", err)
+	p.ACLs = append(p.ACLs, a)
+}
+
+func (p *manifestParser) addQuota(line int, q manifestQuota) {
+	q.where = p.check(line, q.Entity.String(), q.check())
+	p.Quotas = append(p.Quotas, q)
 }
 
 // check records the error of an entry, or that an earlier entry has its key. It returns the entry's place.
@@ -194,7 +222,7 @@ func (a manifestACL) lines() (lines []aclLine, err error) {
 	_, subnetErr := netip.ParsePrefix(a.Host)
 	switch {
 	case principalType == "" || principal == "":
-		return nil, fmt.Errorf("principal %q: give it as User:NAME", a.Principal)
+		return nil, fmt.Errorf("principal %q: give it as User:NAME or Group:NAME", a.Principal)
 	case strings.Contains(a.Host, "/") && subnetErr != nil:
 		return nil, fmt.Errorf("host %q: give an IP address, a subnet or *", a.Host)
 	case kind <= kmsg.ACLResourceTypeAny:

@@ -122,11 +122,11 @@ func normalizeValues(n *yaml.Node, key, optional string) error {
 	return nil
 }
 
-// yamlError rewrites the library's errors as FILE:LINE: text, without the names of Go types.
+// yamlError rewrites the library's errors as FILE:LINE: text, without the names of Go types, and without values, which may be passwords.
 func yamlError(file string, err error) error {
 	text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n")
 	text = regexp.MustCompile(`field (.*) not found in type .*`).ReplaceAllString(text, "unknown field $1")
-	text = regexp.MustCompile(`cannot unmarshal !!(.*) into .*`).ReplaceAllString(text, "unexpected $1; see kserver apply --help")
+	text = regexp.MustCompile(`(?s:cannot unmarshal !!(\w+).*?) into .*`).ReplaceAllString(text, "unexpected $1; see kserver apply --help")
 	var errs []error
 	for line := range strings.Lines(text) {
 		line, numbered := strings.CutPrefix(strings.TrimSpace(line), "line ")

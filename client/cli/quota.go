@@ -74,6 +74,13 @@ func (e quotaEntity) String() string {
 	return strings.Join(words, ", ")
 }
 
+// warnOfGroup warns of a new quota that seems to be meant for a group of users.
+func (e quotaEntity) warnOfGroup(out *output) {
+	if user := deref(e.User); strings.HasPrefix(user, groupPrefix) {
+		out.note("warning: groups have no quotas; this one applies only to a user whose name is %q", user)
+	}
+}
+
 func newQuotaEntity(components kadm.ClientQuotaEntity) quotaEntity {
 	var e quotaEntity
 	for _, c := range components {
@@ -276,6 +283,9 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 		}
 		if !ops[0].Remove && (userName(q.user) == "*" || q.clientID == "*") {
 			s.out.note("warning: in a quota, * is an ordinary name; %s applies to all that have no quota of their own", defaultEntity)
+		}
+		if !ops[0].Remove {
+			entity.warnOfGroup(s.out)
 		}
 		if err := s.cluster.alterQuotas(ctx, entity, ops, *q.dryRun); err != nil {
 			return err

@@ -28,29 +28,6 @@ func planUserAdd(ctx context.Context, cc *clusterClient, name string, slots []pa
 	return command.Plan{part}, nil
 }
 
-// planUserRemove shows the credentials that would be removed. Kafka has no dry run for this.
-func planUserRemove(ctx context.Context, cc *clusterClient, users kadm.DescribedUserSCRAMs) (command.Plan, error) {
-	if err := cc.mayAlterCluster(ctx); err != nil {
-		return nil, err
-	}
-	plan := command.Plan{}
-	var failures tally
-	for _, u := range users.Sorted() {
-		if !failures.add(userError(u.User, u.Err, u.ErrMessage)) {
-			continue
-		}
-		part := command.NewPart("user", u.User, "could be removed")
-		for _, i := range u.CredInfos {
-			part.Remove(i.Mechanism.String(), "a password")
-		}
-		if acls, _, err := cc.findACLs(ctx, aclFlags{user: u.User}); err == nil && len(acls) > 0 { // without an authorizer there are none
-			part.Note("The user's ACLs are not removed (%s): kserver acl list --user %s", count(len(acls), "ACL"), command.Quote(u.User))
-		}
-		plan = append(plan, part)
-	}
-	return plan, failures.err()
-}
-
 // mayAlterCluster fails if the broker reports that the caller lacks the Alter permission on the
 // cluster.
 func (cc *clusterClient) mayAlterCluster(ctx context.Context) error {

@@ -71,8 +71,8 @@ func readStartTopics(file string, environ []string, logger *slog.Logger) (t star
 	if err != nil {
 		return t, err
 	}
-	if len(m.ACLs)+len(m.Quotas) > 0 {
-		logger.Warn("only topics are created at startup; kserver apply sets the ACLs and quotas of the file", "file", file)
+	if len(m.Users)+len(m.ACLs)+len(m.Quotas) > 0 {
+		logger.Warn("only topics are created at startup; kserver apply sets the users, ACLs and quotas of the file", "file", file)
 	}
 	for _, skipped := range m.Skipped {
 		logger.Warn("a document of the topics file is not applied", "reason", skipped)

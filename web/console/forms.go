@@ -175,9 +175,12 @@ var forms = []*form{
 	{
 		path: "/user/remove", section: "/users", command: "user remove", title: "Remove a user", named: "Remove user {user}",
 		subject: "user", final: true, direct: true,
-		fields: []field{{name: "user", label: "Name", required: true}},
-		line:   func(in input) (flags, args []string) { return nil, []string{in.get("user")} },
-		next:   func(input) string { return "/users" },
+		fields: []field{
+			{name: "user", label: "Name", required: true},
+			{name: "purge", label: "Also remove the user's ACLs and quotas", kind: checkField},
+		},
+		line: func(in input) (flags, args []string) { return in.switches("purge"), []string{in.get("user")} },
+		next: func(input) string { return "/users" },
 	},
 	{
 		path: "/rule/add", section: "/users", command: "acl add", title: "Add ACLs",

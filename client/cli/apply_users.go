@@ -1,0 +1,164 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kserver/client"
+	"kserver/client/command"
+)
+
+// compareUsers finds the passwords to set and the users to remove. It must follow the comparison of ACLs and quotas.
+func (d *differ) compareUsers(ctx context.Context, want []manifestUser) error {
+	have, err := d.cluster.readUsers(ctx)
+	if err != nil {
+		return err
+	}
+	var access *userAccess
+	setsPasswords := slices.ContainsFunc(want, func(u manifestUser) bool { return u.password != "" })
+	removesUsers := slices.Contains(d.prune, "users")
+	if setsPasswords || removesUsers {
+		access, err = d.readUserAccess(ctx, removesUsers || d.fence.exists())
+		if err != nil {
+			return err
+		}
+	}
+	listed := make(map[string]bool)
+	for _, u := range want {
+		listed[u.Name] = true
+		_, exists := have[u.Name]
+		if u.password != "" {
+			if err := d.comparePassword(u, exists, access); err != nil {
+				return err
+			}
+		} else if !exists {
+			d.out.note("warning: %s: user %s has no password, and cannot log in with one", u.where, visible(u.Name))
+		}
+	}
+	for _, u := range have.Sorted() {
+		if !listed[u.User] && d.fence.checkName(u.User) == nil && d.prunes("users") {
+			d.removeUser(u, access)
+		}
+	}
+	return nil
+}
+
+// comparePassword adds a step unless the user has the password already.
+func (d *differ) comparePassword(u manifestUser, exists bool, access *userAccess) error {
+	if !d.allowsUser(u, d.fence.checkPrivileges(u.Name, access)) {
+		return nil
+	}
+	slots, known, err := d.outdatedSlots(u, exists)
+	if err != nil || len(slots) == 0 {
+		return err
+	}
+	// These users would not be able to connect again, perhaps before all their mechanisms have the password.
+	locksOut := len(access.nodes[u.Name]) > 0 || (exists && u.Name == access.caller)
+	switch {
+	case locksOut && !known:
+		d.out.note("warning: %s: the password of %s is not set: this cluster cannot tell whether it differs, and %s",
+			u.where, visible(u.Name), access.whyReserved(u.Name))
+		return nil
+	case locksOut:
+		d.allowsUser(u, fmt.Errorf("%s, so only kserver user add sets its password", access.whyReserved(u.Name)))
+		return nil
+	case !d.allowsUser(u, d.fence.checkPermissions(u.Name, access)):
+		return nil
+	case !exists && !d.allowsUser(u, d.fence.checkNewUser(u.Name, access)):
+		return nil
+	}
+	d.add(planPassword(u.Name, slots, exists, known), u.where, func(ctx context.Context, validate bool) error {
+		if validate {
+			return d.cluster.mayAlterCluster(ctx)
+		}
+		return d.setPassword(ctx, u.Name, u.password, slots)
+	})
+	return nil
+}
+
+// allowsUser makes the file invalid if there is a reason against the user.
+func (d *differ) allowsUser(u manifestUser, reason error) bool {
+	if reason != nil {
+		d.invalid.add(fmt.Errorf("%s: user %s: %w", u.where, visible(u.Name), reason))
+	}
+	return reason == nil
+}
+
+// outdatedSlots returns the slots that lack the user's password. known is false if some of them may have it after all.
+func (d *differ) outdatedSlots(u manifestUser, exists bool) (outdated []passwordSlot, known bool, _ error) {
+	ctx, cancel := d.cluster.step() // hashing the passwords of many users may take longer than --timeout
+	defer cancel()
+	wanted, _ := u.mechanisms() // ParseManifest has checked them
+	if len(wanted) == 0 && !exists {
+		wanted = scramMechanisms
+	}
+	slots, err := passwordSlots(ctx, d.cluster, u.Name, wanted)
+	if err != nil {
+		return nil, false, err
+	}
+	known = true
+	for _, slot := range slots {
+		same, told, err := slot.holds(ctx, d.cluster, u.Name, u.password)
+		if err != nil {
+			return nil, false, err
+		}
+		if !same {
+			outdated = append(outdated, slot)
+		}
+		known = known && told
+	}
+	if !known && errors.Is(d.cluster.mayAlterCluster(ctx), kerr.ClusterAuthorizationFailed) {
+		return nil, false, client.Failf(client.ExitFailed, "%s: only those who may set a password can compare it: %s", u.where, askAdministrator)
+	}
+	return outdated, known, nil
+}
+
+func planPassword(name string, slots []passwordSlot, exists, known bool) command.PlanPart {
+	part := command.NewPart("user", name, "created")
+	if exists {
+		part.Done = "changed"
+	}
+	for _, slot := range slots {
+		if slot.oldIterations == 0 {
+			part.Add(slot.mechanism.String(), "the given password")
+		} else {
+			part.Change(slot.mechanism.String(), "a password", "the given password")
+		}
+	}
+	if !known {
+		part.Note("This cluster cannot tell whether the password differs, so each run sets it again.")
+	}
+	return part
+}
+
+// removeUser adds a step, unless others depend on the user.
+func (d *differ) removeUser(u kadm.DescribedUserSCRAM, access *userAccess) {
+	if reason := access.whyReserved(u.User); reason != "" {
+		d.out.note("user %s is not in the file, but stays: %s", visible(u.User), reason)
+		return
+	}
+	if err := d.fence.checkPermissions(u.User, access); err != nil {
+		d.out.note("user %s is not in the file, but stays: %v", visible(u.User), err)
+		return
+	}
+	if access.superUsersUnknown != nil {
+		d.invalid.add(fmt.Errorf("user %s is not pruned, because %w; use kserver user remove", visible(u.User), access.superUsersUnknown))
+		return
+	}
+	left := access.of(u.User)
+	left.acls = slices.DeleteFunc(left.acls, func(l aclLine) bool { return slices.Contains(d.prunedACLs, l) })
+	left.quotas = slices.DeleteFunc(left.quotas, func(q manifestQuota) bool { return slices.Contains(d.prunedQuotas, q.Entity.String()) })
+	part := planUserRemoval(u, "removed")
+	part.Notes = append(part.Notes, inheritanceNotes(u.User, left)...)
+	d.add(part, "", func(ctx context.Context, validate bool) error {
+		if validate {
+			return d.cluster.mayAlterCluster(ctx)
+		}
+		return d.cluster.removeCredentials(ctx, u)
+	})
+}
