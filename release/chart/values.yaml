@@ -143,7 +143,7 @@ apply:
   file: ""
   # The kinds to delete if the file does not list them: topics, settings, acls, quotas.
   prune: []
-  # If not empty, only names that begin with one of these are deleted.
+  # If not empty, the file is a team's: the Job refuses everything outside these prefixes, as in kserver apply --prefix.
   prefixes: []
 
 # The Jobs that drain brokers, add users and apply the file. They use the nodeSelector and tolerations of the brokers.

@@ -1,8 +1,8 @@
 {{/*
 A hook that runs kserver commands against the cluster, each in its own container and all at once. Takes root, name, hook, and
-commands: a list of dicts with name and args, and optionally secret and key, which are mounted at /run/secrets/kserver/user. If
-first is set, that command runs before the others. headless is as for kserver.host. A failed Job is kept for its logs, until the
-hook runs again.
+commands: a list of dicts with name and args, and optionally users from kserver.users, whose Secrets are mounted in
+/run/secrets/kserver/users. If first is set, that command runs before the others. headless is as for kserver.host. A failed Job
+is kept for its logs, until the hook runs again.
 */}}
 {{- define "kserver.job" -}}
 {{- $root := .root }}
@@ -33,7 +33,9 @@ spec:
       volumes:
         {{- include "kserver.volumes" (dict "root" $root "tlsKeys" (list "ca.crt")) | nindent 8 }}
         {{- range .commands }}
-        {{- if .secret }}{{ include "kserver.secretVolume" (dict "name" .name "secret" .secret "keys" (list .key)) | nindent 8 }}{{ end }}
+        {{- range .users }}
+        {{- include "kserver.secretVolume" (dict "name" .volume "secret" .secretName "keys" (list .key)) | nindent 8 }}
+        {{- end }}
         {{- end }}
 {{- end }}
 
@@ -48,8 +50,8 @@ spec:
   resources: {{- toYaml $root.Values.jobs.resources | nindent 4 }}
   volumeMounts:
     {{- include "kserver.mounts" $root | nindent 4 }}
-    {{- if .command.secret }}
-    - {name: {{ .command.name }}, mountPath: /run/secrets/kserver/user, readOnly: true}
+    {{- range .command.users }}
+    - {name: {{ .volume }}, mountPath: /run/secrets/kserver/users/{{ .volume }}, readOnly: true}
     {{- end }}
 {{- end }}
 

@@ -7,6 +7,9 @@ metadata:
     kserver/layout: {{ include "kserver.layout" . | quote }}
 data:
   client.properties: {{ include "kserver.clientProperties" . | toYaml | indent 2 | trim }}
+  {{- if include "kserver.users" . | fromJsonArray }}
+  users.yaml: {{ include "kserver.usersFile" . | toJson }}
+  {{- end }}
   {{- with (.Values.apply).file }}
   apply.yaml: {{ toJson . }}
   {{- end }}

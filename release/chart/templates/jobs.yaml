@@ -19,22 +19,10 @@
 {{- end }}
 
 {{- $wait := dict "name" "wait" "args" (list "cluster" "health" "--wait") }}
-{{- $commands := list }}
-{{- $users := .Values.auth.users }}
-{{- with .Values.monitoring.secretName }}
-  {{- $scraper := include "kserver.scraper" $ }}
-  {{- $users = append $users (dict "name" $scraper "secretName" .) }}
-  {{- /* Where all is open without an ACL, the first one would lock the other users out. */}}
-  {{- if not (include "kserver.enabledEverywhere" (dict "root" $ "key" "allow.everyone.if.no.acl.found")) }}
-    {{- $commands = list (dict "name" "scraper-acl" "args" (list "acl" "add" "--user" $scraper "--cluster" "describe")) }}
-  {{- end }}
-{{- end }}
-{{- range $i, $user := $users }}
-  {{- $key := .key | default "password" }}
-  {{- $args := list "user" "add" .name (print "--password-file=/run/secrets/kserver/user/" $key) }}
-  {{- $commands = append $commands (dict "name" (print "user-" $i) "args" $args "secret" .secretName "key" $key) }}
-{{- end }}
-{{- if and $commands (not .Values.recovery.pod) }}
+{{- $users := include "kserver.users" . | fromJsonArray }}
+{{- if and $users (not .Values.recovery.pod) }}
+{{- $args := list "apply" "--file=/etc/kserver/users.yaml" "--password-dir=/run/secrets/kserver/users" }}
+{{- $commands := list (dict "name" "users" "args" $args "users" $users) }}
 {{- include "kserver.job" (dict "root" . "name" "users" "hook" "post-install,post-upgrade" "retries" 6 "first" $wait "commands" $commands) }}
 {{- end }}
 
@@ -42,7 +30,7 @@
 {{- $args := list "apply" "--file=/etc/kserver/apply.yaml" }}
 {{- range .Values.apply.prune }}{{ $args = append $args (print "--prune=" .) }}{{ end }}
 {{- range .Values.apply.prefixes }}{{ $args = append $args (print "--prefix=" .) }}{{ end }}
-{{- $commands = list (dict "name" "apply" "args" $args) }}
+{{- $commands := list (dict "name" "apply" "args" $args) }}
 {{- include "kserver.job"
       (dict "root" . "name" "apply" "hook" "post-install,post-upgrade" "retries" 2 "first" $wait "commands" $commands) }}
 {{- end }}
