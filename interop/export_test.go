@@ -2,7 +2,9 @@ package interop
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -73,7 +75,29 @@ quotas:
 	if again := must(ours, "", "export"); again != file {
 		t.Errorf("Kafka:\n%s\nkserver:\n%s", file, again)
 	}
-	const empty = "topics: []\nacls: []\nquotas: []\n"
+	// Kafka can neither compare a password nor name its super users.
+	password := filepath.Join(t.TempDir(), "ann")
+	if err := os.WriteFile(password, []byte("secret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	users := "users: [{name: ann, password_file: " + password + "}]"
+	must(kafka, users, "apply -f -")
+	for _, c := range []struct{ file, flags, want string }{
+		{users, "--dry-run", "cannot tell whether the password differs"},
+		{"users: []", "--prune users", "does not tell its super users"},
+		{"users: [{name: ann, password_file: ann}]", "--prefix an --password-dir " + filepath.Dir(password), "sets no passwords here"},
+		{"acls: [{principal: 'Group:a', resource: group, name: a, operations: [read]}]", "--dry-run", "Group:a matches nobody"},
+	} {
+		eventually(t, c.want, func() error {
+			if _, err := run(kafka, c.file, "apply -f - "+c.flags); !strings.Contains(fmt.Sprint(err), c.want) {
+				return fmt.Errorf("%s: %v", c.file, err)
+			}
+			return nil
+		})
+	}
+	must(kafka, users, "apply -f -")
+	must(kafka, "", "user remove ann --purge")
+	const empty = "topics: []\nusers: []\nacls: []\nquotas: []\n"
 	converge(kafka, empty, "--prune topics,acls,quotas")
 	if left := must(kafka, "", "export"); left != empty {
 		t.Errorf("Kafka still has:\n%s", left)

@@ -65,7 +65,7 @@ func TestManifestErrorsNameTheLine(t *testing.T) {
 		kafkaTopic + "metadata: {name: a}\n---\ntopics: [{name: a}]":          "f:5: the name collides with that in line 1",
 		kafkaTopic + "metadata: {annotations: {strimzi.io/managed: 'false'}}": "is skipped",
 		kafkaTopic + "metadata: {labels: {strimzi.io/cluster: a}}\n---\n" +
-			kafkaTopic + "metadata: {labels: {strimzi.io/cluster: b}}": "f:5: the topics belong to two clusters",
+			kafkaTopic + "metadata: {labels: {strimzi.io/cluster: b}}": "f:5: the objects belong to two clusters",
 	} {
 		if _, err := ParseManifest("f", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)

@@ -44,6 +44,13 @@ func TestFirstACLWarns(t *testing.T) {
 	}
 }
 
+func TestApplyAndPurgeWarnOnAnOpenCluster(t *testing.T) {
+	t.Parallel()
+	u := openCluster(t)
+	u.fails(exitOK, "lock out", "apply", "-f", u.file("acls: [{principal: 'User:ann', resource: topic, name: a, operations: [read]}]"))
+	u.contains(exitOK, "user remove ann --purge", "the last ACL on topic a gives all users access")
+}
+
 func TestFirstACLAsksOnATerminal(t *testing.T) {
 	u := openCluster(t)
 	defer func(in *os.File) { os.Stdin = in }(os.Stdin)

@@ -35,6 +35,7 @@ const exported = `topics:
     config:
       min.cleanable.dirty.ratio: "1.0"
       retention.ms: "-1"
+users: []
 acls:
   - principal: User:ann
     host: '*'
@@ -53,7 +54,7 @@ quotas:
 func TestApply(t *testing.T) {
 	t.Parallel()
 	u, _ := adminAndAnn(t)
-	const empty = "topics: []\nacls: []\nquotas: []\n"
+	const empty = "topics: []\nusers: []\nacls: []\nquotas: []\n"
 	file := u.file(`topics: [{name: orders, partitions: 3, config: {retention.ms: -1, min.cleanable.dirty.ratio: 1.00}}]
 acls: [{principal: "User:ann", resource: topic, name: orders, operations: [write, read]}]
 quotas: [{user: <default>, client_id: shop, limits: {producer_byte_rate: 1048576}}]`)
@@ -112,9 +113,9 @@ func TestApplyNamesOtherKinds(t *testing.T) {
 	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=SASL_SSL://" + startBroker(t)}}
 	const head = "---\napiVersion: kafka.strimzi.io/v1beta2\nmetadata: {name: a}\n"
-	file := u.file(head + "kind: KafkaTopic\nspec:\n  config:\n" + head + "kind: KafkaUser\nspec: {quotas: {}}\n")
-	u.fails(exitFailed, "KafkaUser a", "apply", "-f", file, "--prune", "topics")
-	u.contains(exitOK, "apply -f "+file, "topic a created", "input:8: KafkaUser a is skipped")
+	file := u.file(head + "kind: KafkaTopic\nspec:\n  config:\n" + head + "kind: KafkaConnector\nspec: {tasksMax: 1}\n")
+	u.fails(exitFailed, "KafkaConnector a", "apply", "-f", file, "--prune", "topics")
+	u.contains(exitOK, "apply -f "+file, "topic a created", "input:8: KafkaConnector a is skipped")
 }
 
 func TestApplyCarriesInheritedSettings(t *testing.T) {

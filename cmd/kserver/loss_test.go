@@ -133,16 +133,13 @@ func TestApplyPrunesOnlyItsPrefixes(t *testing.T) {
 	for _, line := range []string{"ann --topic bank.hidden read", "ann --group shop.old read", "ANONYMOUS --cluster all"} {
 		u.run(exitOK, words("acl add --user "+line)...)
 	}
-	for _, name := range words("shop.old bank.app") {
-		u.run(exitOK, words("quota set producer_byte_rate=5 --user "+name)...)
-	}
-	apply := "apply --prune topics,acls,quotas -f " + u.file("{topics: [{name: shop.new}], acls: [], quotas: []}")
+	apply := "apply --prune topics,acls -f " + u.file("{topics: [{name: shop.new}], acls: [], quotas: []}")
 	u.contains(client.ExitUsage, apply+" --prefix=", "--prefix is empty")
 	u.contains(client.ExitUsage, apply+" --prefix shop.*", "no pattern")
-	u.contains(exitFailed, apply+" --prefix kafka", "no topic of the file begins with kafka")
+	u.contains(exitFailed, apply+" --prefix kafka", "input:1: topic shop.new: outside --prefix")
 	u.contains(exitFailed, apply+" --prefix shop. --prefix bank.", "hidden by ACLs", "nothing was changed")
 	text, _ := u.run(exitOK, words(apply+" --prefix shop. --prefix kafka")...)
-	if strings.Count(text, ".old") != 4 || strings.Contains(text, "bank") || strings.Contains(text, "ANONYMOUS") {
+	if strings.Count(text, ".old") != 3 || strings.Contains(text, "bank") || strings.Contains(text, "ANONYMOUS") {
 		t.Error(text)
 	}
 }

@@ -29,7 +29,6 @@ func TestPrintedPrincipalsAreInput(t *testing.T) {
 	u.prints("[]\n", words("acl list -o json")...)
 	u.contains(exitOK, "acl add --user urn:a --host shop --topic t read", "User:urn:a", "matches no client")
 	u.contains(exitOK, "acl add --user ann --topic pay.* --deny all", "--prefixed")
-	u.contains(exitOK, "acl add --user Group:ops --topic t --deny all", "only users")
 	u.run(exitUsage, words("acl add --user User: --topic t read")...)
 
 	u.contains(exitOK, "quota set --user User:ann producer_byte_rate=1", "user ann:")
@@ -67,4 +66,24 @@ func TestACLTableShowsWhatApplies(t *testing.T) {
 	}
 	u.contains(exitOK, "acl list --topic pay.led --prefixed", "read", "describe")
 	u.contains(exitOK, "acl remove"+selected, "write", "2 other ACLs")
+}
+
+func TestGroupPrincipals(t *testing.T) {
+	t.Parallel()
+	u, _ := adminAndAnn(t)
+	const group = "Group:/eu/data science, ops: night"
+	if _, stderr := u.run(exitOK, "acl", "add", "--user", group, "--topic", "t", "read"); stderr != "" {
+		t.Error(stderr)
+	}
+	u.says("allow "+group+" write", "acl", "add", "--user", group, "--topic", "t", "write", "--dry-run")
+	u.says(group, "acl", "list", "--user", group)
+	file, _ := u.run(exitOK, "export")
+	u.prints("", "apply", "-f", u.file(file), "--prune", "acls")
+	u.says(group, "acl", "remove", "--user", group)
+	u.says(group, "apply", "-f", u.file(file))
+
+	u.contains(exitOK, "acl add --user Group:* --topic t read", `only a group whose name is "*"`)
+	u.contains(exitOK, "acl add --user group:ops --topic t read", `only a user whose name is "group:ops"`)
+	u.contains(exitOK, "quota set --user Group:ops producer_byte_rate=1", "groups have no quotas")
+	u.run(exitUsage, words("acl add --user Group: --topic t read")...)
 }

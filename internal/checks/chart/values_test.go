@@ -151,6 +151,19 @@ func TestSecretsStayOutOfConfigMaps(t *testing.T) {
 	}
 }
 
+func TestUsersJob(t *testing.T) {
+	out, err := render(t, "{auth: {secretName: a, users: [{name: '12', secretName: s, key: word}]}, monitoring: {secretName: m}}")
+	must(t, err)
+	for _, want := range []string{
+		`{name: \"12\", password_file: \"user-0/word\"`, `{principal: \"User:prometheus\", resource: cluster`,
+		`["apply","--file=/etc/kserver/users.yaml",`, "mountPath: /run/secrets/kserver/users/user-1",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %s in\n%s", want, out)
+		}
+	}
+}
+
 func TestApplyJob(t *testing.T) {
 	out, err := render(t, "apply: {file: \"topics:\\n- name: orders\\n\", prune: [acls]}")
 	must(t, err)
