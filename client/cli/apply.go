@@ -213,7 +213,11 @@ func (d *differ) apply(dryRun bool) error {
 		}
 	}
 	for _, st := range d.steps {
-		if err := d.take(st, true); !d.invalid.add(err) && client.ExitCode(err) != client.ExitFailed {
+		err := d.take(st, true)
+		if dryRun && errors.Is(err, kerr.ClusterAuthorizationFailed) { // suggestACL would advise the permissions to read
+			err = client.Failf(client.ExitFailed, "%v; %s", err, askAdministrator)
+		}
+		if !d.invalid.add(err) && client.ExitCode(err) != client.ExitFailed {
 			break // the other steps would fail in the same way
 		}
 	}

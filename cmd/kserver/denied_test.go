@@ -42,12 +42,12 @@ func TestNobodyIsAdvisedToAskForTheWholeCluster(t *testing.T) {
 	admin, ann := adminAndAnn(t)
 	admin.setPassword("bob", "secret")
 	admin.run(exitOK, words("acl add --user ann --cluster describe describe_configs")...)
+	acls := ann.file("acls: [{principal: 'User:bob', resource: topic, name: a, operations: [read]}]")
 	passwords := ann.file("users: [{name: bob, password_file: " + ann.file("secret") + "}]")
 	for _, line := range []string{
 		"acl add --user bob --topic a read", "acl remove --user ann", "user remove bob", "user add eve --dry-run",
 		"quota set --user ann producer_byte_rate=1", "config set broker default log.retention.ms=1", "topic protect a",
-		"apply -f " + ann.file("acls: [{principal: 'User:bob', resource: topic, name: a, operations: [read]}]"),
-		"apply -f " + passwords, "apply --dry-run -f " + passwords,
+		"apply -f " + acls, "apply --dry-run -f " + acls, "apply -f " + passwords, "apply --dry-run -f " + passwords,
 	} {
 		_, stderr := ann.run(exitFailed, words(line)...)
 		if !strings.Contains(stderr, "ask an administrator to run this command") || strings.Contains(stderr, "kserver acl add") {

@@ -170,7 +170,8 @@ func TestLinkWithoutPermissions(t *testing.T) {
 	needs("link list", "--cluster describe")
 	admin.run(exitOK, words("acl add --user ann --topic orders describe")...)
 	needs("link verify prod --topics orders", "--topic orders read describe_configs")
-	needs("link verify prod --topics orders", "--cluster alter")
+	ann.contains(exitFailed, "link verify prod --topics orders", "ask an administrator to run this command")
+	admin.run(exitOK, words("acl add --user ann --cluster alter")...)
 	ann.contains(exitOK, "link verify prod --topics orders", "orders 0 equal")
 	for _, line := range []string{"verify prod", "verify prod --topics .*", "delete prod --delete-mirrors"} {
 		ann.contains(exitFailed, "link "+line, "1 topic that you may not describe")

@@ -54,7 +54,7 @@ func TestForms(t *testing.T) {
 
 	b.change("/user/add", url.Values{"user": {"ann"}}, url.Values{"secret": {"pass"}}, "SCRAM-SHA-512", "New password")
 	shows(t, b.get(http.StatusOK, "/users"), `<th scope="row">ann</th>`)
-	b.change("/user/remove", url.Values{"user": {"ann"}}, url.Values{"typed": {"ann"}}, "cannot be undone")
+	b.change("/user/remove", url.Values{"user": {"ann"}, "purge": {"yes"}}, url.Values{"typed": {"ann"}}, "cannot be undone", "--purge ann")
 	shows(t, b.get(http.StatusOK, "/users"), "No user.")
 
 	b.get(http.StatusOK, "/transactions")
