@@ -186,3 +186,23 @@ spec: {authentication: {type: scram-sha-512, password: {valueFrom: {secretKeyRef
 	newSession(t, address, scram.Auth{User: "ann", Pass: "a"}.AsSha512Mechanism())
 	u.prints("", words(apply+" --prune users,acls,quotas")...)
 }
+
+func TestApplyLocksNoNodeOut(t *testing.T) {
+	t.Parallel()
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, testkit.Pairs(configs.FlagSetting, []string{
+		"listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol", "SASL_PLAINTEXT",
+		"sasl.enabled.mechanisms", "SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512",
+		"sasl.jaas.config", `org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="secret";`,
+	})...)}}
+	u.setPassword("node", "secret")
+	testkit.Slow.WaitFor(t, "the node's report", func() bool {
+		_, _, stderr := u.execute(words("user remove node --purge --dry-run")...)
+		return strings.Contains(stderr, "may need its ACLs")
+	})
+	apply := func(password string) string {
+		return "apply -f " + u.file("users: [{name: node, password_file: "+u.file(password)+"}]")
+	}
+	u.contains(exitOK, apply("secret"), "nothing to change")
+	u.contains(exitFailed, apply("other"), "log in as this user")
+	u.contains(exitOK, "apply --prune users -f "+u.file("users: []"), "user node is not in the file, but stays", "nothing to change")
+}
