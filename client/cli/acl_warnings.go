@@ -90,13 +90,13 @@ func (l aclLine) clusterWidePower() string {
 
 // warnOfFirstACL is warnOfLockout for new ACLs on the resource of the flags.
 func (s *session) warnOfFirstACL(ctx context.Context, a *aclFlags, added []aclLine) bool {
-	optional, cancel := s.cluster.optional(ctx)
+	ctx, cancel := s.cluster.optional(ctx)
 	defer cancel()
-	existing, err := s.cluster.describeACLs(optional, a.describe())
+	existing, err := s.cluster.describeACLs(ctx, a.describe())
 	if errors.Is(client.Cause(err), kerr.SecurityDisabled) { // after another error, no ACL is known to exist
 		return false
 	}
-	return s.warnOfLockout(optional, existing, added)
+	return s.warnOfLockout(ctx, existing, added)
 }
 
 // warnOfLockout warns if new ACLs may close a resource to its users, and reports whether it has warned.
@@ -113,16 +113,21 @@ func (s *session) warnOfLockout(ctx context.Context, existing, added []aclLine) 
 	first, found := firstUncovered(added, harmless)
 	if found {
 		s.out.note("warning: if this cluster has %s=true, as Amazon MSK has by default, the first ACL on %s can lock out your "+
-			"applications and you: only super users and the users and groups of ACLs keep their access", allowEveryoneKey, visible(first.on()))
+			"applications and you: only super users and the users and groups of ACLs keep their access",
+			allowEveryoneKey, visible(first.on()))
 	}
 	return found
 }
 
 // warnOfOpening warns if the removal of ACLs may open a resource to all users.
 func (s *session) warnOfOpening(ctx context.Context, existing, removed []aclLine) {
+	if len(removed) == 0 || s.cluster.deniesByDefault(ctx) {
+		return
+	}
 	remaining := slices.DeleteFunc(slices.Clone(existing), func(l aclLine) bool { return slices.Contains(removed, l) })
-	if last, found := firstUncovered(removed, remaining); found && !s.cluster.deniesByDefault(ctx) {
-		s.out.note("warning: if this cluster has %s=true, removing the last ACL on %s gives all users access", allowEveryoneKey, visible(last.on()))
+	if last, found := firstUncovered(removed, remaining); found {
+		s.out.note("warning: if this cluster has %s=true, removing the last ACL on %s gives all users access",
+			allowEveryoneKey, visible(last.on()))
 	}
 }
 

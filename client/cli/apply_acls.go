@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,6 +43,7 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 			d.prunedACLs = append(d.prunedACLs, l)
 		}
 	}
+	d.warnOfOpening(ctx, slices.Concat(have, missing), d.prunedACLs)
 	return nil
 }
 

@@ -113,7 +113,8 @@ func (d *differ) outdatedSlots(u manifestUser, exists bool) (outdated []password
 		known = known && told
 	}
 	if !known && errors.Is(d.cluster.mayAlterCluster(ctx), kerr.ClusterAuthorizationFailed) {
-		return nil, false, client.Failf(client.ExitFailed, "%s: only those who may set a password can compare it: %s", u.where, askAdministrator)
+		return nil, false, client.Failf(client.ExitFailed, "%s: only those who may set a password can compare it: %s",
+			u.where, askAdministrator)
 	}
 	return outdated, known, nil
 }
@@ -131,7 +132,7 @@ func planPassword(name string, slots []passwordSlot, exists, known bool) command
 		}
 	}
 	if !known {
-		part.Note("This cluster cannot tell whether the password differs, so each run sets it again.")
+		part.Note("This cluster cannot tell whether the password differs, so each run sets it again. That may close the user's connections.")
 	}
 	return part
 }

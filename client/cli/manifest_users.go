@@ -74,7 +74,8 @@ func (s passwordSources) readPasswords(users []manifestUser, out *output) error 
 		}
 		password, err := s.read(u)
 		if u.generated && errors.Is(err, fs.ErrNotExist) {
-			out.note("warning: %s: the password of %s is not set, because %s lacks the Secret that Strimzi generates", u.where, visible(u.Name), s.dir)
+			out.note("warning: %s: the password of %s is not set, because %s lacks the Secret that Strimzi generates",
+				u.where, visible(u.Name), s.dir)
 		} else if err != nil {
 			failures.add(fmt.Errorf("%s: user %s: %w", u.where, visible(u.Name), err))
 		}

@@ -91,7 +91,8 @@ func (s *session) setPassword(ctx context.Context, name, password string, slots 
 	for i, slot := range slots {
 		err := slot.set(ctx, s.cluster, name, password)
 		if err != nil && i > 0 {
-			s.out.note("warning: the password is set for %s, but perhaps not for %s: run the command again", slots[i-1].mechanism, slot.mechanism)
+			s.out.note("warning: the password is set for %s, but perhaps not for %s: run the command again",
+				slots[i-1].mechanism, slot.mechanism)
 		}
 		if err != nil {
 			return err

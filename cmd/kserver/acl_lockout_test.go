@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 )
@@ -48,7 +49,9 @@ func TestApplyAndPurgeWarnOnAnOpenCluster(t *testing.T) {
 	t.Parallel()
 	u := openCluster(t)
 	u.fails(exitOK, "lock out", "apply", "-f", u.file("acls: [{principal: 'User:ann', resource: topic, name: a, operations: [read]}]"))
-	u.contains(exitOK, "user remove ann --purge", "the last ACL on topic a gives all users access")
+	const opens = "the last ACL on topic a gives all users access"
+	u.contains(client.ExitDrift, "apply --dry-run --prune acls -f "+u.file("acls: []"), opens)
+	u.contains(exitOK, "user remove ann --purge", opens)
 }
 
 func TestFirstACLAsksOnATerminal(t *testing.T) {

@@ -9,7 +9,8 @@ import (
 )
 
 func TestPermissionsForTheWholeCluster(t *testing.T) {
-	b := open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true")
+	b := open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found", "true")
 	grant := url.Values{"user": {"ann"}, "kind": {"cluster"}, "operation": {"alter"}}
 	shows(t, b.post(http.StatusOK, "/rule/add", grant), "amounts to the whole cluster: User:ann can then")
 	b.kserver("acl add --user ANONYMOUS --cluster describe")
