@@ -51,6 +51,9 @@ $first_copy_paths"
 	[registry]="$interop_paths
 ^(schema|web/registry|interop/registry|cmd/kserver/internal/gate)/
 ^(client/schemas/|cluster/schema|cmd/kserver/http|web/[^/]*\$)"
+	[teams]="$interop_paths
+^(security/(acl|sso)|cluster/api/login|cmd/kserver/internal/gate)/|^(docs/teams\.md|security/sasl/oauth|web/(sessions|clients))
+^(client|security|web)/.*(login|sign_on|token_session|person)"
 	[selftest]='^\.ci/'
 	[workflow]='^\.github/'
 	[javascript]='^web/console/(browser|static)/'

@@ -235,6 +235,12 @@ step_interop() {
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part clients
 }
 
+# Single sign-on and groups, with Keycloak and Chromium.
+step_teams() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part teams
+}
+
 # A cluster of the last release is upgraded node by node under load, after controlled shutdowns and after crashes.
 step_upgrade() {
 	need_binary

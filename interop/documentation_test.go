@@ -37,7 +37,7 @@ func TestToolExamplesOfDocumentation(t *testing.T) {
 	write("kcat", fmt.Sprintf("%s exec '%s'", command.Env[len(command.Env)-1], command.Path))
 
 	cmd := exec.Command("go", "test", "-tags=e2e", "-count=1", "./internal/checks/manual", "-run", "^TestExamples$")
-	cmd.Dir = filepath.Dir(filepath.Dir(tools.SourceDir()))
+	cmd.Dir = checkout()
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "REQUIRED_TOOLS=.*")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

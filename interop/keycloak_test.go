@@ -3,6 +3,7 @@ package interop
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -65,8 +66,11 @@ func startKeycloak(t *testing.T) *keycloak {
 	return k
 }
 
-// create posts an object to the admin API, once Keycloak has started.
-func (k *keycloak) create(path, object string) {
+// create posts an object to the admin API.
+func (k *keycloak) create(path, object string) { k.administer(http.MethodPost, path, object) }
+
+// administer sends a request to the admin API, once Keycloak has started, and returns the response.
+func (k *keycloak) administer(method, path, object string) []byte {
 	var login struct {
 		Token string `json:"access_token"`
 	}
@@ -79,14 +83,28 @@ func (k *keycloak) create(path, object string) {
 		defer resp.Body.Close()
 		return json.NewDecoder(resp.Body).Decode(&login)
 	})
-	req, err := http.NewRequestWithContext(testContext(k.t), http.MethodPost, k.direct+"/admin/realms"+path, strings.NewReader(object))
+	req, err := http.NewRequestWithContext(testContext(k.t), method, k.direct+"/admin/realms"+path, strings.NewReader(object))
 	available(k.t, err)
 	req.Header = http.Header{"Authorization": {"Bearer " + login.Token}, "Content-Type": {"application/json"}}
 	resp, err := http.DefaultClient.Do(req)
 	available(k.t, err)
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusCreated {
-		k.t.Fatalf("%s: %s", req.URL, resp.Status)
+	body, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode >= http.StatusMultipleChoices {
+		k.t.Fatalf("%s: %s %s (%v)", req.URL, resp.Status, body, err)
+	}
+	return body
+}
+
+// leaveGroups takes a user out of all its groups.
+func (k *keycloak) leaveGroups(realm, user string) {
+	ids := func(path string) (list []struct{ ID string }) {
+		available(k.t, json.Unmarshal(k.administer(http.MethodGet, path, ""), &list))
+		return list
+	}
+	groups := "/" + realm + "/users/" + ids("/" + realm + "/users?exact=true&username=" + user)[0].ID + "/groups"
+	for _, group := range ids(groups) {
+		k.administer(http.MethodDelete, groups+"/"+group.ID, "")
 	}
 }
 

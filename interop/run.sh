@@ -10,6 +10,7 @@
 #   interop/run.sh --part migration-rest    the same for other releases and layouts, and with wrong steps
 #   interop/run.sh --part link              a cluster link mirrors Kafka 4.4, and real clients move to the mirrors
 #   interop/run.sh --part link-rest         links from Kafka 3.9, from 2.8 on ZooKeeper and from kserver, and Flink jobs that move
+#   interop/run.sh --part teams             people sign in through Keycloak, in Chromium and with the commands
 #   interop/run.sh --part replay            kbench records and replays applications; it needs an idle machine
 #   interop/run.sh --backends io_uring,epoll all but those and tiered storage, on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
@@ -34,6 +35,8 @@ first_migration='^TestMigration$/^4.4-dynamic$'
 # The tests of cluster links, which also run alone, and those of them that the step link leaves to link-rest.
 links='^TestLink|^TestUpgradeOfALink'
 other_links='^TestLink$/^(3.9|2.8|kserver)$|^TestLinkRolling$/^3.9$|^TestLinkFlink$'
+# The test that needs a browser.
+teams='^TestTeams$'
 # The upgrade that every change must pass.
 upgrade='^TestUpgrade$'
 # The tests that need MinIO.
@@ -44,7 +47,7 @@ nodes=
 server=kserver
 select=
 parts=
-[ $# -gt 0 ] || parts='clients rest upgrade tiered migration migration-rest link link-rest replay'
+[ $# -gt 0 ] || parts='clients rest upgrade tiered migration migration-rest link link-rest teams replay'
 # Timeouts for one run: that of go test, and a longer one that the shell enforces.
 limit_seconds=900
 
@@ -55,7 +58,7 @@ while [ $# -gt 0 ]; do
 	--nodes) nodes=$2; shift 2 ;;
 	--server) server=$2; shift 2 ;;
 	--run) select=$2; shift 2 ;;
-	*) sed -n '2,18p' "$0"; exit 2 ;;
+	*) sed -n '2,19p' "$0"; exit 2 ;;
 	esac
 done
 
@@ -107,10 +110,10 @@ run() {
 
 for part in $parts; do
 	case $part in
-	clients) run io_uring io_uring '' -test.skip "$once|$replay|$tiered|$migrations|$links" ;;
+	clients) run io_uring io_uring '' -test.skip "$once|$replay|$teams|$tiered|$migrations|$links" ;;
 	rest)
 		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$upgrade|$links"
-		run epoll epoll '' -test.skip "$clients|$once|$replay|$tiered|$migrations|$links"
+		run epoll epoll '' -test.skip "$clients|$once|$replay|$teams|$tiered|$migrations|$links"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
 	upgrade) run upgrade io_uring '' -test.run "$upgrade" ;;
@@ -122,6 +125,7 @@ for part in $parts; do
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
 	link) run link io_uring '' -test.run "$links" -test.skip "$other_links|Benchmark" ;;
 	link-rest) run link-rest epoll '' -test.run "$other_links" ;;
+	teams) run teams io_uring '' -test.run "$teams" ;;
 	replay) run replay io_uring '' -test.run "$replay" ;;
 	*) echo "no such part: $part" >&2; exit 2 ;;
 	esac
@@ -129,7 +133,7 @@ done
 if [ -z "$parts" ]; then
 	[ -n "$select" ] || select=${nodes:+$clients}
 	skip=
-	[ -n "$select" ] || skip="$replay|$tiered|$migrations|$links"
+	[ -n "$select" ] || skip="$replay|$teams|$tiered|$migrations|$links"
 	for backend in ${backends//,/ }; do run "$backend" "$backend" "$nodes" -test.run "$select" -test.skip "$skip"; done
 fi
 

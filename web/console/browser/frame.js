@@ -32,6 +32,16 @@ const looks = [
 	{ name: "narrow-dark", width: 360, scheme: "dark", axe: true },
 ];
 
+/** Starts a Chromium that contacts no other site by itself. */
+export function launchBrowser() {
+	return chromium.launch({
+		executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
+		args: [
+			"--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
+		],
+	});
+}
+
 /**
  * Starts a broker with a console and a browser. The broker is not in UTC, and no page may depend on that.
  * @param {Record<string, string>} settings of the broker
@@ -59,10 +69,7 @@ export async function open(settings = {}) {
 		});
 	});
 	let at = await launch();
-	const browser = await chromium.launch({
-		executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-		args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
-	});
+	const browser = await launchBrowser();
 	const context = await browser.newContext({ viewport: { width: 1280, height: 900 } });
 
 	/**

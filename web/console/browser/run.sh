@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Looks at the console in Chromium. KSERVER_BINARY names the program; arguments name tests, else all run.
-# With --types, it only checks the types of the JavaScript, which needs no browser.
+# With --types, it only checks the types of the JavaScript, which needs no browser. With --install, it only installs what is needed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 cmp -s package-lock.json node_modules/installed || { npm ci --no-audit --no-fund --ignore-scripts; cp package-lock.json node_modules/installed; }
@@ -12,4 +12,5 @@ if ! command -v chromium >/dev/null; then
 	apt-get update -q
 	DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends chromium
 fi
+[ "${1:-}" != --install ] || exit 0
 node --test --test-concurrency=1 "$@"
