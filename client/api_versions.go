@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,17 +17,6 @@ const maxVersionsBytes = 64 << 10
 
 // ErrNotKafka means that a server has responded in another protocol, or only in part.
 var ErrNotKafka = errors.New("no valid response in Kafka's protocol")
-
-// DescribeRelease returns the release that a broker states. It is "" for Kafka, and for kserver before 0.10.0.
-func DescribeRelease(ctx context.Context, cl kmsg.Requestor) (string, error) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = protocol.PrivateSoftwareName, SoftwareVersion
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return "", err
-	}
-	return protocol.ReleaseIn(resp), nil
-}
 
 // AskVersions sends one ApiVersions request, which every listener accepts before a login. A kgo.Client would send a
 // second one, after which Kafka closes a connection that has not logged in.

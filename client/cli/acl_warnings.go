@@ -14,16 +14,20 @@ import (
 	"kserver/security/acl"
 )
 
-// allowEveryoneKey opens a resource to all users until it gets its first ACL.
-const allowEveryoneKey = "allow.everyone.if.no.acl.found"
+const (
+	// allowEveryoneKey opens a resource to all users until it gets its first ACL.
+	allowEveryoneKey = "allow.everyone.if.no.acl.found"
+	// groupsClaimKey gives users the groups of their tokens.
+	groupsClaimKey = "sasl.oauthbearer.groups.claim.name"
+)
 
 // warnOfNewACLs warns of ACLs that brokers accept, but that allow much more or much less than they seem to.
 func (s *session) warnOfNewACLs(ctx context.Context, added []aclLine) {
 	forGroup := func(l aclLine) bool { return strings.HasPrefix(l.Principal, groupPrefix) }
-	knowsGroups := slices.ContainsFunc(added, forGroup) && s.cluster.knowsGroups(ctx)
+	lacksGroups := slices.ContainsFunc(added, forGroup) && s.cluster.lacksGroups(ctx)
 	warned := make(map[string]bool)
 	for _, l := range added {
-		for _, warning := range l.warnings(knowsGroups) {
+		for _, warning := range l.warnings(lacksGroups) {
 			if !warned[warning] {
 				s.out.note("warning: %s", visible(warning))
 			}
@@ -32,15 +36,15 @@ func (s *session) warnOfNewACLs(ctx context.Context, added []aclLine) {
 	}
 }
 
-// knowsGroups reports whether the broker is known to match principals of groups. It does if it states its release.
-func (cc *clusterClient) knowsGroups(ctx context.Context) bool {
+// lacksGroups reports whether the brokers are known to have no groupsClaimKey for all their listeners.
+func (cc *clusterClient) lacksGroups(ctx context.Context) bool {
 	ctx, cancel := cc.optional(ctx)
 	defer cancel()
-	release, err := client.DescribeRelease(ctx, cc.cl)
-	return err == nil && release != ""
+	claim, err := cc.brokerSetting(ctx, groupsClaimKey)
+	return err == nil && claim == ""
 }
 
-func (l aclLine) warnings(knowsGroups bool) (warnings []string) {
+func (l aclLine) warnings(lacksGroups bool) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	if power := l.clusterWidePower(); power != "" {
 		warn("%s on %s amounts to the whole cluster: %s can then %s", l.Operation, l.on(), l.Principal, power)
@@ -49,11 +53,11 @@ func (l aclLine) warnings(knowsGroups bool) (warnings []string) {
 	isGroup, lower := kind+":" == groupPrefix, strings.ToLower(name)
 	looksLikePrincipal := strings.HasPrefix(lower, "user:") || strings.HasPrefix(lower, "group:")
 	switch {
-	case isGroup && !knowsGroups:
-		warn("%s matches nobody in Apache Kafka and in kserver before 0.10.0, which know only users", l.Principal)
+	case isGroup && lacksGroups:
+		warn("%s matches nobody, unless the listeners have kserver's setting %s", l.Principal, groupsClaimKey)
 	case !isGroup && kind+":" != userPrefix:
 		warn("%s matches nobody: a principal begins with %s or %s", l.Principal, userPrefix, groupPrefix)
-	case looksLikePrincipal, name != strings.TrimSpace(name), isGroup && name == acl.Wildcard:
+	case looksLikePrincipal, name != strings.TrimSpace(name):
 		warn("%s matches only a %s whose name is %q", l.Principal, strings.ToLower(kind), name)
 	}
 	if l.Host != acl.Wildcard && !(&acl.Binding{Host: l.Host}).Hosts().IsValid() {
@@ -158,10 +162,16 @@ func (l aclLine) allowsEverything() bool {
 
 // deniesByDefault reports whether allowEveryoneKey is known to be false. Apache Kafka does not show its value.
 func (cc *clusterClient) deniesByDefault(ctx context.Context) bool {
+	value, err := cc.brokerSetting(ctx, allowEveryoneKey)
+	return err == nil && value == "false"
+}
+
+// brokerSetting returns the value that one broker has for a key, or "" if it does not tell.
+func (cc *clusterClient) brokerSetting(ctx context.Context, key string) (string, error) {
 	m, err := cc.adm.BrokerMetadata(ctx)
 	if err != nil {
-		return false
+		return "", err
 	}
-	entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(m.Controller)}, allowEveryoneKey)
-	return err == nil && configValues(entries)[allowEveryoneKey] == "false"
+	entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(m.Controller)}, key)
+	return configValues(entries)[key], err
 }

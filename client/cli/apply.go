@@ -64,8 +64,9 @@ With --prefix, the file is a team's. It may list, and --prune may delete, only:
           alter_configs and all on groups; no denials
   users   with the prefix, and with a password_file in --password-dir whose name has the prefix too
 
-Only an administrator sets quotas, and changes a super user or a user who has ACLs outside the prefix. If
-some users of the prefix have quotas, a new one needs its own first. The cluster must deny what no ACL allows.
+Only an administrator sets quotas, and changes a super user, or a user who may do more outside the prefix than
+read and write certain topics. If some users of the prefix have quotas, a new one needs its own first. The
+cluster must deny what no ACL allows.
 
 With --dry-run, the exit code is 6 if there is anything to change.`
 

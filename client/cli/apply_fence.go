@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kserver/client"
+	"kserver/security/acl"
 )
 
 // fence holds the values of --prefix, and decides what a team's file may change, although an administrator's job applies it. What the
@@ -17,7 +18,8 @@ import (
 //
 //   - the topics with a prefix, and their settings, none of which names another resource;
 //   - the ACLs that allow any principal to use topics, groups and transactional ids with a prefix;
-//   - the users with a prefix, unless a password would give the team more than its own ACLs and quotas do;
+//   - the users with a prefix, unless a password would give the team more than its own ACLs and quotas, and the topics
+//     that are shared with it;
 //   - the files with a prefix in --password-dir.
 //
 // Denials are outside, because they could lock administrators out, and an administrator's denials must stay. So are all quotas.
@@ -135,14 +137,22 @@ func (f fence) checkPrivileges(name string, a *userAccess) error {
 	return nil
 }
 
-// checkPermissions refuses a user who may do something outside the fence. The team would get that with the password.
+// checkPermissions refuses a user who may do more outside the fence than use what others have shared with it. The team would get that
+// with the password.
 func (f fence) checkPermissions(name string, a *userAccess) error {
 	for _, l := range a.acls {
-		if l.Principal == userPrefix+name && l.Permission == "allow" && f.checkACL(l) != nil {
+		if l.Principal == userPrefix+name && l.Permission == "allow" && !l.sharesTopic() && f.checkACL(l) != nil {
 			return errOutside("only an administrator changes it, with kserver user, because of the ACL %s", visible(l.String()))
 		}
 	}
 	return nil
+}
+
+// sharesTopic reports whether the ACL only lets clients use certain topics. Another team's file may add one at any time, and must not
+// take a user away from its team by that.
+func (l aclLine) sharesTopic() bool {
+	uses := slices.Contains([]string{"read", "write", "describe", "describe_configs"}, l.Operation)
+	return uses && l.Resource == "topic" && l.Name != acl.Wildcard
 }
 
 // checkNewUser refuses a user through which the team would escape the quotas of its other users.

@@ -33,7 +33,8 @@ users:
   - {name: shop-root, password_env: JOB_TOKEN}
   - {name: shop-mirror, password_env: JOB_TOKEN}
 acls:
-  - {principal: "User:shop-mirror", resource: topic, name: billing-ledger, operations: [read]}
+  - {principal: "User:shop-mirror", resource: topic, name: "*", operations: [read]}
+  - {principal: "User:shop-app", resource: topic, name: billing-ledger, operations: [read]}
   - {principal: "User:eve", resource: topic, name: shop-, pattern: prefixed, permission: deny, operations: [all]}
   - {principal: "User:audit", resource: topic, name: shop, pattern: prefixed, operations: [read]}
   - {principal: "User:audit", resource: group, name: shop-jobs, operations: [alter_configs]}
@@ -83,7 +84,7 @@ var outsideTheFence = [][2]string{
 	{"topics name: _schemas", "the cluster manages"},
 	{"users name: billing-app, password_file: shop-1", "must begin with shop-"},
 	{"users name: shop-root, password_file: shop-1", "super user"},
-	{"users name: shop-mirror, password_file: shop-1", "read on topic billing-ledger"},
+	{"users name: shop-mirror, password_file: shop-1", "because of the ACL"},
 	{"users name: shop-unlimited, password_file: shop-1", "must first set one"},
 	{"users name: shop-app, password_env: JOB_TOKEN", "variable"},
 	{"users name: shop-app, password_file: billing-app", "its name must begin"},

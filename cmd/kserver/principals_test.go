@@ -5,6 +5,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"kserver/cluster/configs"
 )
 
 func TestPrintedPrincipalsAreInput(t *testing.T) {
@@ -71,6 +73,8 @@ func TestACLTableShowsWhatApplies(t *testing.T) {
 func TestGroupPrincipals(t *testing.T) {
 	t.Parallel()
 	u, _ := adminAndAnn(t)
+	u.contains(exitOK, "acl add --user Group:ops --topic t --deny read", "Group:ops matches nobody, unless")
+	u, _ = adminAndAnn(t, configs.FlagSetting(configs.GroupsClaim, "groups"))
 	const group = "Group:/eu/data science, ops: night"
 	if _, stderr := u.run(exitOK, "acl", "add", "--user", group, "--topic", "t", "read"); stderr != "" {
 		t.Error(stderr)
@@ -82,7 +86,6 @@ func TestGroupPrincipals(t *testing.T) {
 	u.says(group, "acl", "remove", "--user", group)
 	u.says(group, "apply", "-f", u.file(file))
 
-	u.contains(exitOK, "acl add --user Group:* --topic t read", `only a group whose name is "*"`)
 	u.contains(exitOK, "acl add --user group:ops --topic t read", `only a user whose name is "group:ops"`)
 	u.contains(exitOK, "quota set --user Group:ops producer_byte_rate=1", "groups have no quotas")
 	u.run(exitUsage, words("acl add --user Group: --topic t read")...)
