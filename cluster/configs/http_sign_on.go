@@ -33,8 +33,7 @@ func (p *parser) signOnListeners(n *Network, listeners []string) []string {
 
 // buildSignOn returns the console's client at the provider whose tokens a listener accepts.
 func (p *parser) buildSignOn(n *Network, listener string) *SignOn {
-	mechanisms := n.Security[listener].SASL.Mechanisms
-	tokens := mechanisms[slices.IndexFunc(mechanisms, func(m Mechanism) bool { return m.Name == sasl.OAuthBearer })].OAuth
+	tokens := n.Security[listener].oauth()
 	const advice = "set sasl.oauthbearer.expected.issuer to the URL of the OpenID Connect provider"
 	if tokens.Issuer == "" {
 		p.fail(consoleClientID, "single sign-on needs an issuer, and listener "+listener+" has none", advice)

@@ -4,98 +4,50 @@ package main
 
 import (
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"kserver/client"
 	"kserver/client/cli"
+	"kserver/cluster/configs"
+	"kserver/internal/checks/waystest"
 	"kserver/security/sso/ssotest"
 )
 
-// signOnSite is a broker whose listener takes passwords and the tokens of a provider, and whose console has single sign-on.
-type signOnSite struct {
-	*site
-	provider *ssotest.Provider
-}
-
-func startSignOn(t *testing.T, p *ssotest.Provider) signOnSite {
-	return signOnSite{provider: p, site: startSite(t, slices.Concat(p.Settings(), []string{
-		"listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "PLAIN,OAUTHBEARER",
+// startSignOn starts a broker whose listener takes passwords and the tokens of a provider, and whose console has single sign-on.
+func startSignOn(t *testing.T, p *ssotest.Provider) *site {
+	return startSite(t, slices.Concat(p.Settings(), []string{
+		"listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "PLAIN,OAUTHBEARER", configs.GroupsClaim, "groups",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config", plainUsers,
-		"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users", "User:admin",
+		"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users", "User:admin;Group:" + waystest.Administrators,
 		"console.listeners", "http://127.0.0.1:0", "console.oidc.client.id", "console", "console.oidc.client.secret", p.State().Secret,
 		"console.oidc.scope", "groups",
-	})...)}
+	})...)
 }
 
-const (
-	formType = "application/x-www-form-urlencoded"
-	asAnn    = "<span>ann</span>"
-	loggedIn = "Log out"
-)
-
-// page requests a page, whose final response must have this status and text.
-func (s signOnSite) page(browser *http.Client, status int, method, address, text string) {
-	s.t.Helper()
-	if page, _ := s.ask(browser, status, method, address, ""); !strings.Contains(page, text) {
-		s.t.Errorf("%s %s lacks %q:\n%s", method, address, text, page)
-	}
-}
-
-// step sends one request, and returns where its response leads.
-func (s signOnSite) step(browser *http.Client, status int, method, address, body string, headers ...string) (*url.URL, *http.Response) {
-	s.t.Helper()
-	once := *browser
-	once.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	_, resp := s.ask(&once, status, method, address, body, append(headers, "Content-Type", formType)...)
-	to, err := resp.Location()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return to, resp
-}
-
-// begin logs in at the provider, and returns the callback that the browser has yet to open.
-func (s signOnSite) begin(browser *http.Client, next string) *url.URL {
-	s.t.Helper()
-	atProvider, _ := s.step(browser, http.StatusSeeOther, "POST", s.console+"/login/provider", "next="+url.QueryEscape(next))
-	callback, _ := s.step(browser, http.StatusFound, "GET", atProvider.String(), "")
-	return callback
-}
-
-// refuses checks that a callback opens no session.
-func (s signOnSite) refuses(browser *http.Client, callback *url.URL, reason string) {
-	s.t.Helper()
-	s.page(browser, http.StatusForbidden, "GET", callback.String(), reason)
-	s.page(browser, http.StatusOK, "GET", s.console+"/topics", "<h1>Log in</h1>")
-}
-
-func with(u *url.URL, key, value string) *url.URL {
-	changed, query := *u, u.Query()
-	query.Set(key, value)
-	changed.RawQuery = query.Encode()
-	return &changed
-}
+const asAnn = "<span>ann</span>"
 
 func TestConsoleSignOn(t *testing.T) {
 	t.Parallel()
-	p, browser := ssotest.New(t), ssotest.Browser()
+	p := ssotest.New(t)
 	p.Change(func(s *ssotest.State) { s.Secret = "the-secret" })
 	s := startSignOn(t, p)
-	s.page(browser, http.StatusOK, "GET", s.begin(browser, "/groups").String(), "<h1>Groups</h1>")
-	s.page(browser, http.StatusOK, "GET", s.console+"/topics", asAnn)
-	s.page(browser, http.StatusOK, "POST", s.console+"/logout", "<h1>Log in</h1>")
-	s.page(browser, http.StatusOK, "GET", s.console+"/topics", "single sign-on")
+	b := waystest.NewBrowser(t, s.console)
+	b.Page(http.StatusOK, "GET", b.Begin("/groups").String(), "<h1>Groups</h1>")
+	b.Page(http.StatusOK, "GET", "/topics", asAnn)
+	b.Page(http.StatusOK, "POST", "/logout", "<h1>Log in</h1>")
+	b.Page(http.StatusOK, "GET", "/topics", "single sign-on")
 	if got := p.State().Logouts; got != 1 {
 		t.Errorf("%d logouts at the provider", got)
 	}
 
 	const proxy = "https://kafka.example.com"
-	atProvider, resp := s.step(browser, http.StatusSeeOther, "POST", s.console+"/login/provider", "",
+	atProvider, resp := b.Step(http.StatusSeeOther, "POST", "/login/provider", "",
 		"Origin", proxy, "Sec-Fetch-Site", "same-origin")
 	query := atProvider.Query()
 	if query.Get("redirect_uri") != proxy+"/login/callback" || query.Get("scope") != "groups openid" || !resp.Cookies()[0].Secure {
@@ -106,76 +58,25 @@ func TestConsoleSignOn(t *testing.T) {
 
 func TestConsoleStartsWithoutItsProvider(t *testing.T) {
 	t.Parallel()
-	p, browser := ssotest.New(t), ssotest.Browser()
+	p := ssotest.New(t)
 	p.Change(func(s *ssotest.State) { s.Down = true })
 	s := startSignOn(t, p)
-	s.page(browser, http.StatusServiceUnavailable, "POST", s.console+"/login/provider", "The identity provider "+p.URL+" is not available")
-	s.step(browser, http.StatusSeeOther, "POST", s.console+"/login", "user=ann&password=a")
-	s.page(browser, http.StatusOK, "GET", s.console+"/topics", asAnn)
+	b := waystest.NewBrowser(t, s.console)
+	b.Page(http.StatusServiceUnavailable, "POST", "/login/provider", "The identity provider "+p.URL+" is not available")
+	b.Step(http.StatusSeeOther, "POST", "/login", "user=ann&password=a")
+	b.Page(http.StatusOK, "GET", "/topics", asAnn)
 	p.Change(func(s *ssotest.State) { s.Down = false })
-	s.begin(browser, "")
+	b.Begin("")
 }
 
-func TestWaysInThroughTheCallback(t *testing.T) {
+func TestWaysInThroughSignOn(t *testing.T) {
 	t.Parallel()
-	const foreign, refusedCode = "began in another browser", "invalid_grant"
-	s := startSignOn(t, ssotest.New(t))
-	try := func(name string, do func(s signOnSite, browser *http.Client, callback *url.URL)) {
-		t.Run(name, func(t *testing.T) {
-			own, browser := *s.site, ssotest.Browser()
-			own.t = t
-			s := signOnSite{&own, s.provider}
-			s.provider.Change(func(s *ssotest.State) { s.Access, s.ID = ssotest.Claims{}, ssotest.Claims{} })
-			do(s, browser, s.begin(browser, ""))
-		})
-	}
-	try("forged state", func(s signOnSite, browser *http.Client, callback *url.URL) {
-		s.refuses(browser, with(callback, "state", "forged"), foreign)
-		s.refuses(browser, with(callback, "state", ""), foreign)
-		s.page(browser, http.StatusOK, "GET", callback.String(), loggedIn) // the real login goes on
-	})
-	try("forged code", func(s signOnSite, browser *http.Client, callback *url.URL) {
-		s.refuses(browser, with(callback, "code", "forged"), refusedCode)
-		s.refuses(browser, callback, foreign) // the attempt is used up
-	})
-	try("replay", func(s signOnSite, browser *http.Client, callback *url.URL) {
-		copied := ssotest.Browser()
-		copied.Jar.SetCookies(callback, browser.Jar.Cookies(callback))
-		s.page(browser, http.StatusOK, "GET", callback.String(), loggedIn)
-		s.page(browser, http.StatusForbidden, "GET", callback.String(), foreign)
-		s.refuses(copied, callback, refusedCode)
-	})
-	try("another browser", func(s signOnSite, _ *http.Client, callback *url.URL) {
-		other := ssotest.Browser()
-		s.refuses(other, callback, foreign)
-		own := s.begin(other, "")
-		s.refuses(other, callback, foreign)
-		s.refuses(other, with(own, "code", callback.Query().Get("code")), refusedCode)
-	})
-	try("login that another site begins", func(s signOnSite, browser *http.Client, _ *url.URL) {
-		s.ask(browser, http.StatusForbidden, "POST", s.console+"/login/provider", "", "Origin", "https://other.example.com")
-	})
-	for _, claim := range []string{"iss", "aud", "nonce"} {
-		try("ID token with another "+claim, func(s signOnSite, browser *http.Client, callback *url.URL) {
-			s.provider.Change(func(s *ssotest.State) { s.ID[claim] = "https://other.example.com" })
-			s.refuses(browser, callback, "ID token")
-		})
-	}
-	for _, claim := range []string{"iss", "aud"} {
-		try("access token with another "+claim, func(s signOnSite, browser *http.Client, callback *url.URL) {
-			s.provider.Change(func(s *ssotest.State) { s.Access[claim] = "https://other.example.com" })
-			s.refuses(browser, callback, "The broker refuses your token from "+s.provider.URL)
-		})
-	}
-	try("redirect to another site", func(s signOnSite, browser *http.Client, _ *url.URL) {
-		for _, next := range []string{"https://other.example.com/", "//other.example.com", `/\other.example.com`, "/\t/other.example.com"} {
-			to, resp := s.step(browser, http.StatusSeeOther, "GET", s.begin(browser, next).String(), "")
-			if refresh := resp.Header.Get("Refresh"); !strings.HasPrefix(to.String(), s.console+"/") || strings.Contains(refresh, `\`) {
-				s.t.Errorf("%q leads to %q", next, refresh)
-			}
-		}
-	})
-	s.audited(`"login","principal":"User:ANONYMOUS".*"listener":"CONSOLE".*SASL_AUTHENTICATION_FAILED`)
+	p := ssotest.New(t)
+	s := startSignOn(t, p)
+	_, address, _ := strings.Cut(s.broker.Listening()[0], "://")
+	waystest.TrySignOn(t, waystest.SignOnNode{Clients: address, Console: s.console, Provider: p})
+	s.audited(`"login","principal":"User:ANONYMOUS".*"listener":"CONSOLE".*SASL_AUTHENTICATION_FAILED`,
+		regexp.QuoteMeta(`"groups":["\"],\"groups\":[\"shop"],`))
 }
 
 func TestLoginCommand(t *testing.T) {

@@ -309,7 +309,7 @@ var allowed = []rule{
 	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testkit", "internal/testkit/testport"}},
 
 	// What the end-to-end tests share.
-	{"internal/checks/waystest", []string{"client", "protocol", "protocol/operations"}},
+	{"internal/checks/waystest", []string{"client", "protocol", "protocol/operations", "security/sso/ssotest"}},
 }
 
 // shared are the leaves that every package in a later row may import.

@@ -1,5 +1,6 @@
 // Package waystest tries the ways into a node that docs/security.md lists, without a credential and as a user without ACLs. The tests of
-// the manual run it on the production checklist's cluster, and those of the chart on the chart's.
+// the manual run it on the production checklist's cluster, and those of the chart on the chart's. TrySignOn tries
+// the ways that single sign-on and groups add.
 package waystest
 
 import (
