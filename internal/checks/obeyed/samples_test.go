@@ -103,6 +103,11 @@ var surroundings = []settings{
 		"listeners": "SASL_PLAINTEXT://127.0.0.1:9092", "listener.security.protocol.map": "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"sasl.enabled.mechanisms": "SCRAM-SHA-256",
 	}},
+	{ofBroker: {
+		"listeners": "SASL_PLAINTEXT://127.0.0.1:9092", "sasl.enabled.mechanisms": "OAUTHBEARER",
+		"sasl.oauthbearer.jwks.endpoint.url": "file:///keys", "sasl.oauthbearer.expected.issuer": "https://127.0.0.1",
+		"console.listeners": "http://127.0.0.1:9081", "console.oidc.client.id": "console",
+	}},
 }
 
 // everyGroupNumber sets every numeric group setting to the value, or to its minimum for "", so that
