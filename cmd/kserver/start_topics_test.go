@@ -36,7 +36,7 @@ func TestTopicsAtStartup(t *testing.T) {
 	running := testkit.Run(t, node)
 	u.prints("ready\n", "health", "--wait", "--timeout", "2m")
 	u.prints("topics:\n  - name: a\n    partitions: 2\n    replicas: 1\n  - name: b\n    partitions: 3\n    replicas: 1\n"+
-		"    config:\n      cleanup.policy: compact\n  - name: c\n    partitions: 1\n    replicas: 1\nquotas: []\n", "export")
+		"    config:\n      cleanup.policy: compact\n  - name: c\n    partitions: 1\n    replicas: 1\nusers: []\nquotas: []\n", "export")
 	u.execute("produce", "wide", "-v", "x", "--timeout", "2s")
 	u.fails(client.ExitNotFound, "wide", "topic", "describe", "wide") // it must not appear with one replica
 	u.run(exitOK, "apply", "-f", u.file("acls: []"))                  // there is no authorizer
