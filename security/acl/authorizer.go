@@ -148,15 +148,16 @@ func (d *decision) add(other decision) {
 func (s *Set) evaluate(caller *Requester, kind Resource, name string, exact bool) (d decision) {
 	add := func(h *compiledACL) { d.add(h.decision) }
 	s.visitACLs(Principal{caller.Type, caller.Name}, caller.Host, kind, name, exact, add)
-	s.visitACLs(wildcardPrincipal, caller.Host, kind, name, exact, add)
-	if caller.Groups != nil {
-		var buf [keyBytes]byte
-		key := appendNameKey(buf[:0], kind, name)
-		s.ofGroups.visitPrefixes(key, func(length int, acls *groupACLs) bool {
-			d.add(caller.Groups.decide(acls, caller.Host, exact && length == len(key)))
-			return true
-		})
+	if caller.Groups == nil {
+		s.visitACLs(wildcardPrincipal, caller.Host, kind, name, exact, add)
+		return d
 	}
+	var buf [keyBytes]byte
+	key := appendNameKey(buf[:0], kind, name)
+	s.ofGroups.visitPrefixes(key, func(length int, acls *groupACLs) bool {
+		d.add(caller.Groups.decide(acls, caller.Host, exact && length == len(key)))
+		return true
+	})
 	return d
 }
 

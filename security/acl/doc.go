@@ -19,6 +19,7 @@
 // client's principal and one for User:*. Its cost therefore does not depend on the number of ACLs, and
 // it allocates nothing. A change copies the nodes on its path and shares the rest.
 //
-// The ACLs of groups are also in a tree that is keyed by name alone. One more path finds them, however
-// many groups the client has. Where many groups share a name, the client's Groups remembers the result.
+// The ACLs of groups and of User:* are also in a tree that is keyed by name alone. For a client with groups,
+// the second path is in that tree, however many groups it has. Where many groups share a name, the client's
+// Groups remembers the result.
 package acl

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"encoding/json"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -14,6 +15,7 @@ const GroupType = "Group"
 // Groups are the groups that a token names for its user. A nil Groups has none. It is safe for concurrent use.
 type Groups struct {
 	names   []string // sorted, and each only once
+	set     map[string]bool
 	expires time.Time
 	json    func() string
 
@@ -27,7 +29,11 @@ func NewGroups(names []string, expires time.Time) *Groups {
 	if len(names) == 0 {
 		return nil
 	}
-	g := &Groups{names: slices.Compact(slices.Sorted(slices.Values(names))), expires: expires}
+	g := &Groups{set: make(map[string]bool, len(names)), expires: expires}
+	for _, name := range names {
+		g.set[name] = true
+	}
+	g.names = slices.Sorted(maps.Keys(g.set))
 	g.json = sync.OnceValue(func() string {
 		text, _ := json.Marshal(g.names) // strings cannot fail
 		return string(text)
@@ -60,11 +66,10 @@ func (g *Groups) JSON() string {
 }
 
 func (g *Groups) contains(name string) bool {
-	_, found := slices.BinarySearch(g.Names(), name)
-	return found
+	return g != nil && g.set[name]
 }
 
-// groupACLs are the ACLs of all groups for one name or prefix.
+// groupACLs are the ACLs of all groups and of User:* for one name or prefix.
 type groupACLs struct {
 	count int
 	list  tree[compiledACL] // by id
@@ -105,7 +110,7 @@ func (g *Groups) decide(acls *groupACLs, host netip.Addr, whole bool) decision {
 
 func (g *Groups) answer(q question) (d decision) {
 	for h := range q.list.values {
-		group := h.binding.Principal[len(GroupType+":"):]
+		group, _ := h.binding.group()
 		if h.applies(q.host, q.whole) && (group == Wildcard || g.contains(group)) {
 			d.add(h.decision)
 		}

@@ -21,7 +21,7 @@ type Set struct {
 	byPrincipal tree[tree[compiledACL]]
 	// byName counts the ACLs of each resource, over all principals.
 	byName tree[counts]
-	// ofGroups indexes the ACLs of groups once more, with the keys of byName, so that a decision need not look up each group.
+	// ofGroups indexes the ACLs of groups and User:* once more, with the keys of byName, so that a decision need not look up each group.
 	ofGroups tree[groupACLs]
 }
 
@@ -107,7 +107,7 @@ func (s Set) With(id ID, r Binding) Set {
 		return list.with(r.entry()+string(id[:]), func(compiledACL) (compiledACL, bool) { return h, true }), true
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, 1) })
-	if r.forGroup() {
+	if _, ok := r.group(); ok {
 		s.ofGroups = s.ofGroups.with(byName, func(g groupACLs) (groupACLs, bool) {
 			return groupACLs{g.count + 1, g.list.with(string(id[:]), func(compiledACL) (compiledACL, bool) { return h, true })}, true
 		})
@@ -131,7 +131,7 @@ func (s Set) Without(id ID) (Set, bool) {
 		return rest, !rest.empty()
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, -1) })
-	if r.forGroup() {
+	if _, ok := r.group(); ok {
 		s.ofGroups = s.ofGroups.with(byName, func(g groupACLs) (groupACLs, bool) {
 			return groupACLs{g.count - 1, g.list.with(string(id[:]), removeACL)}, g.count > 1
 		})
@@ -141,13 +141,19 @@ func (s Set) Without(id ID) (Set, bool) {
 
 func removeACL(compiledACL) (compiledACL, bool) { return compiledACL{}, false }
 
-func (r *Binding) forGroup() bool { return strings.HasPrefix(r.Principal, GroupType+":") }
+// group returns the name of the group that the ACL is for. To a client that has groups, User:* means the same as Group:*.
+func (r *Binding) group() (name string, ok bool) {
+	if r.Principal == "User:"+Wildcard {
+		return Wildcard, true
+	}
+	return strings.CutPrefix(r.Principal, GroupType+":")
+}
 
 // DeniesGroups reports whether an ACL denies something to a group.
 func (s *Set) DeniesGroups() bool {
 	for acls := range s.ofGroups.values {
 		for h := range acls.list.values {
-			if h.denied != 0 {
+			if h.denied != 0 && h.binding.Principal != wildcardPrincipal.String() {
 				return true
 			}
 		}
