@@ -98,7 +98,7 @@ func javaSecurity() map[string]string {
 func (s *secured) startDedicated(ctx context.Context, spec broker.Spec) ([]*broker.Broker, error) {
 	spec.TLS = s.trust()
 	control := spec
-	control.Listeners, control.Settings = "", s.dedicatedSettings("controller", nil)
+	control.Listeners, control.Console, control.Settings = "", false, s.dedicatedSettings("controller", nil)
 	var users []string
 	for _, user := range initialUsers {
 		users = append(users, fmt.Sprintf("%s=[name=%s,password=%q]", wayScram, user, passwordOf(user)))
