@@ -3,7 +3,11 @@
 # With --types, it only checks the types of the JavaScript, which needs no browser. With --install, it only installs what is needed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
-cmp -s package-lock.json node_modules/installed || { npm ci --no-audit --no-fund --ignore-scripts; cp package-lock.json node_modules/installed; }
+(
+	flock 9 # another step of CI may install at the same time
+	cmp -s package-lock.json node_modules/installed ||
+		{ npm ci --no-audit --no-fund --ignore-scripts; cp package-lock.json node_modules/installed; }
+) 9<package.json
 npx tsc --project .
 npx tsc --project tsconfig.static.json
 [ "${1:-}" != --types ] || exit 0
