@@ -71,10 +71,8 @@ func (n *Node) healthReport() operations.Logins {
 	if n.env.Warnings != nil && n.composed.Load() {
 		r.Warnings = slices.Concat(r.Warnings, n.env.Warnings(), n.publisher.Warnings())
 	}
-	if b := n.cfg.Broker; !b.Roles.Broker && b.Authorizer == nil && n.composed.Load() {
-		if id, found := agreement.Enforcer(n.control.Image()); found {
-			r.Problems = append(r.Problems, fmt.Sprintf("it has no authorizer.class.name, but broker %d enforces the cluster's ACLs", id))
-		}
+	if !n.cfg.Broker.Roles.Broker && n.composed.Load() {
+		r.Problems = append(r.Problems, agreement.ControllerProblems(n.control.Image(), n.cfg.Broker)...)
 	}
 	if n.env.ReportSecurity != nil {
 		n.env.ReportSecurity(n.control.Image(), &r)

@@ -38,6 +38,16 @@ func asMember(user string, expires time.Time, groups ...string) kgo.Opt {
 	return kgo.SASL(oauth.Auth{Token: memberToken(user, expires, groups...)}.AsMechanism())
 }
 
+// sendToken logs in, and returns the broker's refusal, or "".
+func (c *rawConn) sendToken(token string) string {
+	c.send(1, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "OAUTHBEARER"})
+	c.receive(1, kmsg.NewPtrSASLHandshakeResponse())
+	c.send(2, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("n,,\x01auth=Bearer " + token + "\x01\x01")})
+	resp := kmsg.NewPtrSASLAuthenticateResponse()
+	c.receive(2, resp)
+	return string(resp.SASLAuthBytes)
+}
+
 // teamACLs lets the group shop and the user ann use the topics shop-*, and denies them to the group guests.
 func teamACLs(t *testing.T, nodes ...*Broker) {
 	admin := kadm.NewClient(client(t, nodes[0], asMember("pat", time.Now().Add(time.Hour), "platform")))
@@ -96,11 +106,7 @@ func TestGroupsEndWithTheToken(t *testing.T) {
 	teamACLs(t, nodes...)
 	c := dialRaw(t, nodes[0])
 	for _, groups := range [][]string{{"shop"}, nil, {"shop"}, {"shop", "guests"}} {
-		c.send(1, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "OAUTHBEARER"})
-		c.receive(1, kmsg.NewPtrSASLHandshakeResponse())
-		login := "n,,\x01auth=Bearer " + memberToken("bob", time.Now().Add(time.Hour), groups...) + "\x01\x01"
-		c.send(2, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(login)})
-		c.receive(2, kmsg.NewPtrSASLAuthenticateResponse())
+		c.sendToken(memberToken("bob", time.Now().Add(time.Hour), groups...))
 		c.send(3, &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: new("shop-carts")}}})
 		resp := &kmsg.MetadataResponse{Version: 4}
 		c.receive(3, resp)
@@ -113,22 +119,19 @@ func TestGroupsEndWithTheToken(t *testing.T) {
 func TestTokenTakesNoSuperUsersName(t *testing.T) {
 	t.Parallel()
 	b, expires := startNodes(t, 1, withGroups...)[0], time.Now().Add(time.Hour)
-	refusal := func(user string) string {
-		c := dialRaw(t, b)
-		c.send(1, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "OAUTHBEARER"})
-		c.receive(1, kmsg.NewPtrSASLHandshakeResponse())
-		c.send(2, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("n,,\x01auth=Bearer " + memberToken(user, expires) + "\x01\x01")})
-		resp := kmsg.NewPtrSASLAuthenticateResponse()
-		c.receive(2, resp)
-		return string(resp.SASLAuthBytes)
-	}
-	if text := refusal("admin"); text != "" {
+	refusal := func(user string) string { return dialRaw(t, b).sendToken(memberToken(user, expires)) }
+	earlier := dialRaw(t, b)
+	if text := earlier.sendToken(memberToken("admin", expires)); text != "" {
 		t.Errorf("a super user without a password: %s", text)
 	}
 	admin := client(t, b, asMember("pat", expires, "platform"))
 	err := errors.Join(alterPassword(t, admin, "admin", "1"), alterPassword(t, admin, "x", "1"), alterPassword(t, admin, "ann", "1"))
 	if err != nil {
 		t.Fatal(err)
+	}
+	earlier.send(3, &kmsg.MetadataRequest{Version: 4})
+	if _, err := earlier.Read(make([]byte, 1)); err == nil {
+		t.Error("a token that has logged in before the password was known is still a super user")
 	}
 	for user, want := range map[string]string{"admin": "with a password", " admin": "with a password", "ANONYMOUS": "no login", "x": "", "ann": ""} {
 		if text := refusal(user); !strings.Contains(text, want) || (text == "") != (want == "") {

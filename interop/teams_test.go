@@ -162,7 +162,7 @@ func (c *company) compareClients(p *person) {
 		"billing-librdkafka": eachWay(librdkafkaSecured),
 	}
 	c.run("company", append([]string{"topic", "create"}, slices.Collect(maps.Keys(clients))...)...) // forwarded to the controller
-	c.setTokenLife(1800) // these clients cannot refresh it
+	c.setTokenLife(1800)                                                                            // these clients cannot refresh it
 	available(t, os.Link(c.profile("company"), c.profile("clients")))
 	c.logIn(p, "clients")
 	token := strings.TrimSpace(c.run("clients", "login", "--print-token"))

@@ -54,9 +54,10 @@ use and refresh it.`,
 
 func newLogoutCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "logout",
-		Short:   "Remove the token of a profile",
-		Long:    "Remove the token that kserver login has stored for a profile. Your session at the identity provider stays open.",
+		Use:   "logout",
+		Short: "Remove the token of a profile",
+		Long: `Remove the token that kserver login has stored for a profile. A copy of that file keeps working until you end
+your session at the identity provider.`,
 		Example: "  kserver logout --profile prod",
 		Args:    exactly(),
 	}

@@ -85,6 +85,9 @@ func (c *connection) admin(check func(args []string) error, do func(ctx context.
 				return err
 			}
 		}
+		if err := c.RefreshLogin(); err != nil {
+			return err
+		}
 		ctx, cancel := context.WithTimeout(s.signals, c.Timeout)
 		defer cancel()
 		if err := s.cluster.open(ctx); err != nil {

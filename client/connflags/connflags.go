@@ -4,7 +4,6 @@ package connflags
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -172,13 +171,8 @@ func (c *Flags) security(dialer *net.Dialer) (client.DialFunc, sasl.Mechanism, e
 		for _, notice := range file.Notices {
 			fmt.Fprintf(c.stderr(), "warning: %s\n", notice)
 		}
-		file.Notices = nil      // a command may open several clients
-		if file.SignOn != nil { // a client would retry until its timeout, and hide the reason
-			if _, err := file.SignOn.AccessToken(context.Background()); err != nil {
-				return nil, nil, err
-			}
-		}
-		return file.Dial(dialer), file.Login, nil
+		file.Notices = nil // a command may open several clients
+		return file.Dial(dialer), file.Login, c.RefreshLogin()
 	}
 	dial := dialer.DialContext
 	if c.usesTLS() {

@@ -1,6 +1,8 @@
 package connflags
 
 import (
+	"context"
+
 	"kserver/client"
 	"kserver/security/sso"
 )
@@ -14,4 +16,14 @@ func (c *Flags) SignOn() (*sso.File, error) {
 		return nil, client.Usagef("%s names no identity provider; kserver login --help shows a profile that does", c.file)
 	}
 	return c.loaded.SignOn, nil
+}
+
+// RefreshLogin makes sure that a profile with an identity provider has a valid token. A client would retry until its timeout, and hide
+// the reason. Config calls it; call it before a deadline begins, so that a slow provider is not taken for a slow broker.
+func (c *Flags) RefreshLogin() error {
+	if c.loaded == nil || c.loaded.SignOn == nil {
+		return nil
+	}
+	_, err := c.loaded.SignOn.AccessToken(context.Background())
+	return err
 }

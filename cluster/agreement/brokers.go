@@ -29,7 +29,11 @@ func resolve(image *metadata.MetadataImage, b *metadata.Broker, further map[stri
 		return broker{id: b.ID}
 	}
 	levels := []map[string]string{b.DeclaredDefaults(), image.Configs(metadata.BrokerResource("")), dynamic(image, b.ID), further}
-	return broker{b.ID, configs.SharedValues(levels[0], levels[1:]...), unsetKeys{configs.RetentionUnset(levels...), b.KeepsOffsets()}}
+	values := configs.SharedValues(levels[0], levels[1:]...)
+	if b.Release() == "" && values[configs.AuthorizerClass] != "" { // 0.9.0 knows no groups, and does not say whether it takes tokens
+		values[configs.GroupsClaim] = ""
+	}
+	return broker{b.ID, values, unsetKeys{configs.RetentionUnset(levels...), b.KeepsOffsets()}}
 }
 
 func dynamic(image *metadata.MetadataImage, id int32) map[string]string {

@@ -57,10 +57,11 @@ func differences(image *metadata.MetadataImage) (found []operations.Difference) 
 				usual[key] = other
 			}
 			if value := b.values[key]; value != other.values[key] {
-				held, unset := image.HeldBack(b.id), value == "" || other.values[key] == ""
+				// A token has no groups in a claim with a wrong name.
+				held, lacking := image.HeldBack(b.id), value == "" || other.values[key] == "" || key == configs.GroupsClaim
 				found = append(found, operations.Difference{
 					Node: b.id, Key: configs.BrokerKey(key), Value: value, OtherNode: other.id, OtherValue: other.values[key],
-					HeldBack: held, Serious: held || (unset && needed(image, key)),
+					HeldBack: held, Serious: held || (lacking && needed(image, key)),
 				})
 			}
 		}
@@ -80,15 +81,22 @@ func needed(image *metadata.MetadataImage, key string) bool {
 	return key == configs.AuthorizerClass && image.ACLs().Len() > 0
 }
 
-// Enforcer returns a broker that enforces the cluster's ACLs, if there are any. A dedicated controller declares no settings, so it
-// compares itself with that broker.
-func Enforcer(image *metadata.MetadataImage) (id int32, found bool) {
+// ControllerProblems says what a dedicated controller allows although the brokers deny it. Such a node declares no settings, so it
+// compares itself with the brokers.
+func ControllerProblems(image *metadata.MetadataImage, node *configs.Broker) []string {
+	key := configs.AuthorizerClass
+	if node.Authorizer != nil {
+		if !node.Network.ControllerIgnoresGroups() {
+			return nil
+		}
+		key = configs.GroupsClaim
+	}
 	for _, b := range established(image, nil) {
-		if b.values[configs.AuthorizerClass] != "" {
-			return b.id, needed(image, configs.AuthorizerClass)
+		if b.values[key] != "" && needed(image, key) {
+			return []string{fmt.Sprintf("it has no %s, but broker %d enforces the cluster's ACLs", key, b.id)}
 		}
 	}
-	return -1, false
+	return nil
 }
 
 // CheckEnforces returns an error for a broker that is held back and would allow what the others deny. It must get

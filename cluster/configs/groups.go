@@ -52,6 +52,14 @@ func (n *Network) HasGroups() bool {
 	return slices.ContainsFunc(n.GroupsClaims(), func(claim string) bool { return claim != "" })
 }
 
+// ControllerIgnoresGroups reports whether a controller listener takes tokens, and finds no groups in them.
+func (n *Network) ControllerIgnoresGroups() bool {
+	return slices.ContainsFunc(n.Controller, func(l Listener) bool {
+		o := n.Security[l.Name].oauth()
+		return o != nil && o.GroupsClaim == ""
+	})
+}
+
 // checkGroups refuses listeners that take the same tokens but find other groups in them: a user could choose the listener on which a
 // denial does not apply.
 func (p *parser) checkGroups(b *Broker) {

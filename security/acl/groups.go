@@ -3,6 +3,7 @@ package acl
 import (
 	"encoding/json"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"sync"
@@ -17,7 +18,8 @@ type Groups struct {
 	names   []string // sorted, and each only once
 	set     map[string]bool
 	expires time.Time
-	json    func() string
+	// json and shortJSON are computed once, because every denial may need them.
+	json, shortJSON func() string
 
 	mu sync.Mutex
 	// remembered has the results of long lists of ACLs. A list is immutable, so its result never becomes wrong.
@@ -34,11 +36,22 @@ func NewGroups(names []string, expires time.Time) *Groups {
 		g.set[name] = true
 	}
 	g.names = slices.Sorted(maps.Keys(g.set))
-	g.json = sync.OnceValue(func() string {
-		text, _ := json.Marshal(g.names) // strings cannot fail
-		return string(text)
-	})
+	g.json = sync.OnceValue(func() string { return encodeNames(g.names, math.MaxInt) })
+	g.shortJSON = sync.OnceValue(func() string { return encodeNames(g.names, shortJSONBytes) })
 	return g
+}
+
+// encodeNames returns a JSON array of as many names as have maxBytes together, followed by "..." if there are more.
+func encodeNames(names []string, maxBytes int) string {
+	for i, name := range names {
+		maxBytes -= len(name) + len(`"",`)
+		if maxBytes < 0 {
+			names = append(names[:i:i], "...")
+			break
+		}
+	}
+	text, _ := json.Marshal(names) // strings cannot fail
+	return string(text)
 }
 
 // Names returns the sorted names, without the type. The caller must not modify them.
@@ -63,6 +76,16 @@ func (g *Groups) JSON() string {
 		return ""
 	}
 	return g.json()
+}
+
+const shortJSONBytes = 1000
+
+// ShortJSON is like JSON, but ends with the name "..." after about 1,000 bytes.
+func (g *Groups) ShortJSON() string {
+	if g == nil {
+		return ""
+	}
+	return g.shortJSON()
 }
 
 func (g *Groups) contains(name string) bool {
@@ -110,7 +133,7 @@ func (g *Groups) decide(acls *groupACLs, host netip.Addr, whole bool) decision {
 
 func (g *Groups) answer(q question) (d decision) {
 	for h := range q.list.values {
-		group, _ := h.binding.group()
+		group, _ := h.binding.requiredGroup()
 		if h.applies(q.host, q.whole) && (group == Wildcard || g.contains(group)) {
 			d.add(h.decision)
 		}

@@ -1,6 +1,8 @@
 package acl
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -117,5 +119,15 @@ func BenchmarkGroups(b *testing.B) {
 				}
 			})
 		}
+	}
+}
+
+func TestShortJSON(t *testing.T) {
+	_, names := company(GroupType, false)
+	g := NewGroups(names, time.Time{})
+	var all, some []string
+	err := errors.Join(json.Unmarshal([]byte(g.JSON()), &all), json.Unmarshal([]byte(g.ShortJSON()), &some))
+	if err != nil || !slices.Equal(all, g.Names()) || len(g.ShortJSON()) > shortJSONBytes+10 || some[len(some)-1] != "..." {
+		t.Errorf("%s and %s: %v", g.JSON(), g.ShortJSON(), err)
 	}
 }

@@ -107,7 +107,7 @@ func (s Set) With(id ID, r Binding) Set {
 		return list.with(r.entry()+string(id[:]), func(compiledACL) (compiledACL, bool) { return h, true }), true
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, 1) })
-	if _, ok := r.group(); ok {
+	if _, ok := r.requiredGroup(); ok {
 		s.ofGroups = s.ofGroups.with(byName, func(g groupACLs) (groupACLs, bool) {
 			return groupACLs{g.count + 1, g.list.with(string(id[:]), func(compiledACL) (compiledACL, bool) { return h, true })}, true
 		})
@@ -131,7 +131,7 @@ func (s Set) Without(id ID) (Set, bool) {
 		return rest, !rest.empty()
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, -1) })
-	if _, ok := r.group(); ok {
+	if _, ok := r.requiredGroup(); ok {
 		s.ofGroups = s.ofGroups.with(byName, func(g groupACLs) (groupACLs, bool) {
 			return groupACLs{g.count - 1, g.list.with(string(id[:]), removeACL)}, g.count > 1
 		})
@@ -141,8 +141,9 @@ func (s Set) Without(id ID) (Set, bool) {
 
 func removeACL(compiledACL) (compiledACL, bool) { return compiledACL{}, false }
 
-// group returns the name of the group that the ACL is for. To a client that has groups, User:* means the same as Group:*.
-func (r *Binding) group() (name string, ok bool) {
+// requiredGroup returns the group that a client with groups needs for the ACL to apply. Any group is enough for Group:* and for User:*.
+// ok is false for the ACL of one user.
+func (r *Binding) requiredGroup() (name string, ok bool) {
 	if r.Principal == "User:"+Wildcard {
 		return Wildcard, true
 	}

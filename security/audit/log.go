@@ -20,7 +20,7 @@ const (
 type Event struct {
 	Event     string `json:"event"`
 	Principal string `json:"principal"`
-	// Groups is the array of the principal's groups, if it has any.
+	// Groups is the array of the principal's groups, if it has any. Only a login has all of a long list, or a flood would fill the file.
 	Groups   JSON   `json:"groups,omitempty"`
 	Address  string `json:"address"`
 	Listener string `json:"listener,omitempty"`

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// maxGroupsBytes limits the claim of groups, because every forwarded request and every audit event carries them.
+// maxGroupsBytes limits the claim of groups, because every forwarded request carries them.
 const maxGroupsBytes = 64 << 10
 
 // groupsIn returns the groups that the claim at path names. A token without that claim has none. If the groups are not known for

@@ -1,6 +1,7 @@
 package sso
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -59,15 +60,21 @@ func (f *File) Logout(ctx context.Context) error {
 func (f *File) AccessToken(ctx context.Context) (string, error) {
 	token, err := f.read()
 	if err == nil && token.Due() {
-		err = f.locked(ctx, func() (err error) {
-			token, err = f.renew(ctx)
+		err = f.locked(ctx, func() error {
+			next, err := f.renew(ctx)
+			if err == nil {
+				token = next
+			}
 			return err
 		})
 	}
-	if errors.Is(err, ErrLoggedOut) {
-		err = fmt.Errorf("%w; run %s", err, f.Command)
+	switch {
+	case errors.Is(err, ErrLoggedOut):
+		return "", fmt.Errorf("%w; run %s", err, f.Command)
+	case token.Expired(): // until then, it is used even if it cannot be replaced
+		return "", cmp.Or(err, f.Provider.Errorf("has issued a token that expires at once"))
 	}
-	return token.Access, err
+	return token.Access, nil
 }
 
 // renew needs the lock. It reads the file again, because the previous holder may have refreshed the token.
@@ -76,7 +83,10 @@ func (f *File) renew(ctx context.Context) (Token, error) {
 	if err != nil || !old.Due() {
 		return old, err
 	}
-	// An abandoned refresh would use up the refresh token, and lose the next.
+	// A refresh uses up the refresh token. So the file must have room for the next, and the request is never abandoned.
+	if err := f.write(old); err != nil {
+		return Token{}, err
+	}
 	token, err := f.Provider.Renew(context.WithoutCancel(ctx), old)
 	if err != nil {
 		return Token{}, err

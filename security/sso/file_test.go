@@ -112,3 +112,16 @@ func TestLoginEnds(t *testing.T) {
 	}
 	wantLoggedOut(t, f, "not logged in")
 }
+
+func TestFileThatCannotBeWritten(t *testing.T) {
+	p, f := loggedIn(t)
+	valid := edit(t, f, makeDue)
+	// The lock's name fits into a directory entry, but that of a temporary file does not.
+	stuck := &File{Provider: f.Provider, Path: filepath.Join(filepath.Dir(f.Path), strings.Repeat("x", 250))}
+	if err := os.Link(f.Path, stuck.Path); err != nil {
+		t.Fatal(err)
+	}
+	if token, err := stuck.AccessToken(t.Context()); token != valid || err != nil || p.State().Refreshes > 0 {
+		t.Errorf("%v, after %d refreshes", err, p.State().Refreshes)
+	}
+}

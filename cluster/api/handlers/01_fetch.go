@@ -129,7 +129,7 @@ func handle01Fetch(b *Broker, r *Request) {
 		f.replyNoData(err.Code, 0)
 		return
 	}
-	f.maxWait = time.Duration(f.req.MaxWaitMs) * time.Millisecond
+	f.maxWait = r.waitWithinGroups(f.req.MaxWaitMs)
 	f.maxBytes = min(int64(f.req.MaxBytes), int64(b.Configs.Network.FetchMaxBytes), r.use.client.MaxBytes(quota.ConsumerBytes))
 	f.minBytes = min(int64(f.req.MinBytes), f.maxBytes)
 	r.ChargeMemory(int64(len(f.ctx.Partitions)) * fetchPartitionMemory)

@@ -4,7 +4,6 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -319,7 +318,7 @@ type shareWait struct {
 
 // park waits until records are available or max_wait_ms has passed. Loop only.
 func (f *shareFetch) park() {
-	f.r.Await(time.Duration(f.req.MaxWaitMillis)*time.Millisecond, nil, f.CompleteNow)
+	f.r.Await(f.r.waitWithinGroups(f.req.MaxWaitMillis), nil, f.CompleteNow)
 	f.r.WaitIn(f)
 	if !f.r.mayWait() {
 		f.CompleteNow()

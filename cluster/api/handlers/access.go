@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol"
@@ -91,6 +93,15 @@ func (r *Request) requester() acl.Requester {
 	p := &r.Client.Principal
 	_, origin := acl.SplitOrigin(r.ClientIDString())
 	return acl.Requester{Type: p.Type, Name: p.Name, Groups: r.Client.Groups, Host: r.Client.Addr.Addr().Unmap().WithZone(""), Origin: origin}
+}
+
+// waitWithinGroups returns how long a fetch may wait for records. It is authorized only once, so it must not outlast the client's groups.
+func (r *Request) waitWithinGroups(maxWaitMs int32) time.Duration {
+	wait := time.Duration(maxWaitMs) * time.Millisecond
+	if r.Client.Groups != nil {
+		wait = min(wait, time.Until(r.Client.Groups.Expires()))
+	}
+	return wait
 }
 
 // maySee reports whether an operation is allowed, without auditing a denial. Use it for resources

@@ -189,8 +189,11 @@ func (r *Request) visibleTokens(image *metadata.MetadataImage) iter.Seq[*metadat
 // groupClient returns the client information that the group coordinator needs for a member.
 func groupClient(r *Request) group.Client {
 	c := group.Client{ID: r.ClientIDString(), Host: r.ClientHost()}
-	if r.access.broker != nil {
-		c.MaySee = func(topic string) bool { return r.maySee(acl.Describe, acl.Topic, topic) }
+	if b := r.access.broker; b != nil {
+		caller, key := r.requester(), r.Key // a search may outlast the request, and so the client's login
+		c.MaySee = func(topic string) bool {
+			return b.Configs.Authorizer.Permitted(b.ACLs(key), &caller, acl.Topic, topic).Has(acl.Describe)
+		}
 		c.MayCreate = r.mayCreateTopic
 	}
 	return c

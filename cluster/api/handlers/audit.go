@@ -19,7 +19,7 @@ import (
 func (r *Request) event(kind string) audit.Event {
 	return audit.Event{
 		Event: kind, Principal: r.Client.Principal.String(), Address: r.Client.Addr.Addr().Unmap().String(), Listener: r.Client.Listener,
-		Groups: audit.JSON(r.Client.Groups.JSON()), Request: protocol.APIName(r.Key),
+		Groups: audit.JSON(r.Client.Groups.ShortJSON()), Request: protocol.APIName(r.Key),
 	}
 }
 
@@ -51,6 +51,7 @@ func (b *Broker) auditLogin(r *Request, err *protocol.Error) {
 	}
 	e := r.event(audit.Login)
 	e.Request, e.Mechanism, e.Result = "", r.Client.Login.Mechanism(), codeOf(err).String()
+	e.Groups = audit.JSON(r.Client.Groups.JSON())
 	b.Audit.Record(e)
 }
 

@@ -51,14 +51,15 @@ type Acceptor interface {
 
 // Logins holds the SASL mechanisms of each listener of a node.
 type Logins struct {
-	now       func() time.Time
-	image     func() *metadata.MetadataImage
-	current   func() bool
-	preferOwn func() bool
-	tokens    tokens
-	listeners map[string]*listener
-	keys      []*sasl.Keys
-	removal   atomic.Pointer[Removal] // the latest, or nil
+	now        func() time.Time
+	image      func() *metadata.MetadataImage
+	current    func() bool
+	preferOwn  func() bool
+	superUsers []acl.Principal
+	tokens     tokens
+	listeners  map[string]*listener
+	keys       []*sasl.Keys
+	removal    atomic.Pointer[Removal] // the latest, or nil
 
 	first, renewed, refused atomic.Int64
 }
@@ -89,7 +90,7 @@ type mechanism struct {
 // setting cannot be used. Call Close to stop the background work.
 func New(cfg Config) (*Logins, error) {
 	l := &Logins{now: cfg.Now, image: cfg.Image, current: cfg.Current, preferOwn: cfg.PreferOwn, listeners: make(map[string]*listener)}
-	l.tokens.secret = cfg.TokenSecret
+	l.superUsers, l.tokens.secret = cfg.SuperUsers, cfg.TokenSecret
 	if l.now == nil {
 		l.now = time.Now
 	}
@@ -154,7 +155,7 @@ func (l *Logins) setUpOAuth(m *mechanism, o *configs.OAuth, cfg *Config) error {
 		l.keys = append(l.keys, keys)
 		verifier, m.state = sasl.NewVerifier(tokens, keys), keys.State
 	}
-	m.begin = func() sasl.Exchange { return sasl.NewOAuth(reservedNames{verifier, cfg}) }
+	m.begin = func() sasl.Exchange { return sasl.NewOAuth(reservedNames{verifier, l, cfg}) }
 	return nil
 }
 

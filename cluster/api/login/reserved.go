@@ -12,10 +12,12 @@ import (
 )
 
 // reservedNames keeps a token from becoming a super user or a node that logs in by other means. Whoever can choose a name at the
-// identity provider would otherwise get the whole cluster.
+// identity provider would otherwise get the whole cluster. It cannot refuse every super user's name, because a super user may have
+// nothing but a token. So it misses a name whose password or certificate only other nodes know.
 type reservedNames struct {
 	sasl.TokenVerifier
-	cfg *Config
+	logins *Logins
+	cfg    *Config
 }
 
 // Verify implements sasl.TokenVerifier.
@@ -40,32 +42,36 @@ func (r reservedNames) Verify(token string) (sasl.Identity, error) {
 
 // owner describes who the name is reserved for, or returns "".
 func (r reservedNames) owner(name string) string {
-	principal := acl.Principal{Type: protocol.UserType, Name: name}
-	super := slices.Contains(r.cfg.SuperUsers, principal)
+	super := r.logins.isSuperUser(name)
 	switch {
 	case super && name == protocol.Anonymous.Name:
 		return "a super user who needs no login"
-	case super && r.hasPassword(name):
-		return "a super user with a password"
+	case super && (r.inSettings(name) || r.cfg.Image().HasScramUser(name)):
+		return "a super user with a password or a keytab"
 	case super && strings.Contains(name, "=") && r.takesCertificates():
 		return "a super user with a certificate"
-	case r.cfg.NodePrincipals != nil && slices.Contains(r.cfg.NodePrincipals(), principal.String()):
+	case r.cfg.NodePrincipals != nil && slices.Contains(r.cfg.NodePrincipals(), protocol.UserType+":"+name):
 		return "a node"
 	}
 	return ""
 }
 
-func (r reservedNames) hasPassword(name string) bool {
+func (l *Logins) isSuperUser(name string) bool {
+	return slices.Contains(l.superUsers, acl.Principal{Type: protocol.UserType, Name: name})
+}
+
+// inSettings reports whether this node's settings have a password or a keytab for the name.
+func (r reservedNames) inSettings(name string) bool {
+	has := func(m configs.Mechanism) bool {
+		_, plain := m.Passwords[name]
+		return plain || m.Own.User == name || (m.Kerberos != nil && strings.HasPrefix(m.Kerberos.Principal, name+"/"))
+	}
 	for _, s := range r.cfg.Security {
-		inSettings := func(m configs.Mechanism) bool {
-			_, plain := m.Passwords[name]
-			return plain || m.Own.User == name
-		}
-		if s.SASL != nil && slices.ContainsFunc(s.SASL.Mechanisms, inSettings) {
+		if s.SASL != nil && slices.ContainsFunc(s.SASL.Mechanisms, has) {
 			return true
 		}
 	}
-	return r.cfg.Image().HasScramUser(name)
+	return false
 }
 
 func (r reservedNames) takesCertificates() bool {

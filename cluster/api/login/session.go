@@ -37,7 +37,10 @@ type Session struct {
 
 	mechanism *mechanism    // of the most recent login attempt
 	exchange  sasl.Exchange // nil if no login is in progress
-	bare      bool          // messages are raw, without a request header (SaslHandshake v0)
+	// byName is set for a token with the name of a super user who has no password. The session ends if one appears, as it may when a
+	// controller catches up with the metadata. The next login is then checked by reservedNames.
+	byName    bool
+	bare      bool // messages are raw, without a request header (SaslHandshake v0)
 	principal protocol.Principal
 	groups    *acl.Groups
 	done      bool      // the client has logged in
@@ -89,7 +92,7 @@ func (s *Session) Bare() bool { return s.exchange != nil && s.bare }
 
 // Admit returns nil if a request with the API key is allowed now, else ErrNotLoggedIn or ErrExpired.
 func (s *Session) Admit(key int16) error {
-	if s.done && s.exchange == nil && (s.expires.IsZero() || s.now().Before(s.expires)) {
+	if s.done && s.exchange == nil && !s.ended() {
 		return nil
 	}
 	switch {
@@ -99,6 +102,11 @@ func (s *Session) Admit(key int16) error {
 		return ErrExpired
 	}
 	return ErrNotLoggedIn
+}
+
+func (s *Session) ended() bool {
+	expired := !s.expires.IsZero() && !s.now().Before(s.expires)
+	return expired || (s.byName && s.logins.image().HasScramUser(s.principal.Name))
 }
 
 // Begin starts a login with the named mechanism and returns None on success. UnsupportedSASLMechanism
@@ -180,6 +188,7 @@ func (s *Session) Next(message []byte) (challenge []byte, lifetime time.Duration
 		s.logins.first.Add(1)
 	}
 	s.principal, s.groups = principal, acl.NewGroups(identity.Groups, identity.Expires)
+	s.byName = s.mechanism.name == sasl.OAuthBearer && s.logins.isSuperUser(identity.User) && !s.logins.image().HasScramUser(identity.User)
 	s.done, s.exchange = true, nil
 	return challenge, s.setExpiry(identity.Expires), nil
 }

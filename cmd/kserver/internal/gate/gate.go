@@ -253,7 +253,7 @@ func (g *Gate) Changed(c web.Caller, request, subject string, err error) {
 
 func (g *Gate) event(kind string, c web.Caller, request string) audit.Event {
 	return audit.Event{
-		Event: kind, Principal: c.Principal, Groups: audit.JSON(c.Groups.JSON()), Address: c.Address.String(), Listener: g.cfg.Name,
+		Event: kind, Principal: c.Principal, Groups: audit.JSON(c.Groups.ShortJSON()), Address: c.Address.String(), Listener: g.cfg.Name,
 		Request: request, Result: result(nil),
 	}
 }
