@@ -97,7 +97,8 @@ func (s *session) warnOfFirstACL(ctx context.Context, a *aclFlags, added []aclLi
 	ctx, cancel := s.cluster.optional(ctx)
 	defer cancel()
 	existing, err := s.cluster.describeACLs(ctx, a.describe())
-	if errors.Is(client.Cause(err), kerr.SecurityDisabled) { // after another error, no ACL is known to exist
+	switch cause := client.Cause(err); { // after another error, no ACL is known to exist
+	case errors.Is(cause, kerr.SecurityDisabled), errors.Is(cause, kerr.ClusterAuthorizationFailed): // none can be added
 		return false
 	}
 	return s.warnOfLockout(ctx, existing, added)

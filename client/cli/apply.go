@@ -30,7 +30,7 @@ show the differences. kserver export writes such a file:
   users:
     - name: ann
       password_file: secrets/ann    # or password_env: VARIABLE; with neither, the password stays as it is
-      mechanisms: [scram-sha-512]   # optional: by default those that the user has, and both for a new user
+      mechanisms: [scram-sha-512]   # optional: both by default, and always those that the user has
   acls:
     - principal: User:ann           # or Group:NAME; optional: host, permission (allow or deny)
       resource: topic               # or group, transactional_id, cluster
@@ -64,9 +64,10 @@ With --prefix, the file is a team's. It may list, and --prune may delete, only:
           alter_configs and all on groups; no denials
   users   with the prefix, and with a password_file in --password-dir whose name has the prefix too
 
-Only an administrator sets quotas, and changes a super user, or a user who may do more outside the prefix than
-read and write certain topics. If some users of the prefix have quotas, a new one needs its own first. The
-cluster must deny what no ACL allows.
+The team owns every user and every such ACL with the prefix, whoever has added it. Only a super user, and a
+user with an ACL that no team's file could list, stay with the administrator. So do all quotas: if some users
+of the team have one, a new user needs its own first. For passwords, the brokers must deny what no ACL allows.
+Passwords with --prefix, and --prune users, need kserver 0.10.0 or later on all brokers.
 
 With --dry-run, the exit code is 6 if there is anything to change.`
 

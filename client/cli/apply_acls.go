@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,7 +37,9 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 	}
 	d.warnOfNewACLs(ctx, missing)
 	d.warnOfLockout(ctx, have, missing)
-	d.addACLs(missing)
+	for some := range inSteps(missing, "deny") {
+		d.addACLs(some)
+	}
 	sortACLs(have)
 	for _, l := range have {
 		if !wanted[l] && d.fence.checkACL(l) == nil && d.prunes("acls") {
@@ -45,6 +48,19 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 	}
 	d.warnOfOpening(ctx, slices.Concat(have, missing), d.prunedACLs)
 	return nil
+}
+
+// aclsPerStep keeps a request well within a controller's limit of 10,000 records, and within --timeout on Kafka.
+const aclsPerStep = 1000
+
+// inSteps divides ACLs into steps. If there are several, the ACLs with the given permission come first, so that no step allows more
+// than the first or the last state does.
+func inSteps(lines []aclLine, first string) iter.Seq[[]aclLine] {
+	if len(lines) > aclsPerStep {
+		rank := map[string]int{first: -1}
+		lines = slices.SortedStableFunc(slices.Values(lines), func(a, b aclLine) int { return rank[a.Permission] - rank[b.Permission] })
+	}
+	return slices.Chunk(lines, aclsPerStep)
 }
 
 func (d *differ) addACLs(lines []aclLine) {

@@ -50,7 +50,9 @@ func (d *differ) compare(ctx context.Context, m *Manifest) (err error) {
 	if m.Users != nil && err == nil {
 		err = d.compareUsers(ctx, m.Users)
 	}
-	d.removeACLs(d.prunedACLs)
+	for some := range inSteps(d.prunedACLs, "allow") {
+		d.removeACLs(some)
+	}
 	return err
 }
 

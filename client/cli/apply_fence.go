@@ -18,8 +18,7 @@ import (
 //
 //   - the topics with a prefix, and their settings, none of which names another resource;
 //   - the ACLs that allow any principal to use topics, groups and transactional ids with a prefix;
-//   - the users with a prefix, unless a password would give the team more than its own ACLs and quotas, and the topics
-//     that are shared with it;
+//   - the users with a prefix, except super users, and those with an ACL that only an administrator can add;
 //   - the files with a prefix in --password-dir.
 //
 // Denials are outside, because they could lock administrators out, and an administrator's denials must stay. So are all quotas.
@@ -31,17 +30,21 @@ func (f fence) validate(prune []string) error {
 		return client.Usagef("--prune quotas cannot be combined with --prefix: only an administrator sets quotas")
 	}
 	for _, prefix := range f {
-		asKafkaCompares := strings.ReplaceAll(prefix, ".", "_") // a topic .schemas keeps _schemas from being created
 		switch {
 		case prefix == "": // such as a variable that is not set
 			return client.Usagef("--prefix is empty, and would match all names")
 		case strings.ContainsAny(prefix, "*,"):
 			return client.Usagef("--prefix takes no pattern or list: give the beginning of the names, and repeat the flag for more")
-		case strings.HasPrefix(asKafkaCompares, "__") || strings.HasPrefix(schemasTopic, asKafkaCompares):
+		case coversInternalTopics(prefix):
 			return client.Usagef("--prefix %s would cover internal topics or %s", prefix, schemasTopic)
 		}
 	}
 	return nil
+}
+
+func coversInternalTopics(prefix string) bool {
+	asKafkaCompares := strings.ReplaceAll(prefix, ".", "_") // a topic .schemas keeps _schemas from being created
+	return strings.HasPrefix(asKafkaCompares, "__") || strings.HasPrefix(schemasTopic, asKafkaCompares)
 }
 
 // exists reports whether the fence restricts anything.
@@ -137,22 +140,21 @@ func (f fence) checkPrivileges(name string, a *userAccess) error {
 	return nil
 }
 
-// checkPermissions refuses a user who may do more outside the fence than use what others have shared with it. The team would get that
-// with the password.
+// checkPermissions refuses a user with a permission that only an administrator can have granted. The team would get it with the
+// password. What another team's file can grant does not count, or that team could take the user away from this one.
 func (f fence) checkPermissions(name string, a *userAccess) error {
-	for _, l := range a.acls {
-		if l.Principal == userPrefix+name && l.Permission == "allow" && !l.sharesTopic() && f.checkACL(l) != nil {
+	for _, l := range f.grantedOutside(name, a) {
+		teamMayGrant := l.Name != acl.Wildcard && !coversInternalTopics(l.Name) && (fence{l.Name}).checkACL(l) == nil
+		if !teamMayGrant {
 			return errOutside("only an administrator changes it, with kserver user, because of the ACL %s", visible(l.String()))
 		}
 	}
 	return nil
 }
 
-// sharesTopic reports whether the ACL only lets clients use certain topics. Another team's file may add one at any time, and must not
-// take a user away from its team by that.
-func (l aclLine) sharesTopic() bool {
-	uses := slices.Contains([]string{"read", "write", "describe", "describe_configs"}, l.Operation)
-	return uses && l.Resource == "topic" && l.Name != acl.Wildcard
+// grantedOutside returns the ACLs outside the fence that allow a user something.
+func (f fence) grantedOutside(name string, a *userAccess) []aclLine {
+	return slices.DeleteFunc(a.of(name).acls, func(l aclLine) bool { return l.Permission != "allow" || f.checkACL(l) == nil })
 }
 
 // checkNewUser refuses a user through which the team would escape the quotas of its other users.
@@ -166,10 +168,12 @@ func (f fence) checkNewUser(name string, a *userAccess) error {
 		if deref(q.Entity.User) == name && coversAllClients {
 			return nil
 		}
-		limited = limited || hasAnyPrefix(deref(q.Entity.User), f)
+		user := deref(q.Entity.User)
+		namedAfterTeam := func(prefix string) bool { return user == strings.TrimRight(prefix, "-._") } // shop for shop-
+		limited = limited || hasAnyPrefix(user, f) || (user != "" && slices.ContainsFunc(f, namedAfterTeam))
 	}
 	if limited {
-		return errOutside("other users of the prefix have quotas, so an administrator must first set one for this user")
+		return errOutside("other users of the team have quotas, so an administrator must first set one for this user")
 	}
 	return nil
 }

@@ -48,31 +48,40 @@ func (d *differ) compareUsers(ctx context.Context, want []manifestUser) error {
 	return nil
 }
 
-// comparePassword adds a step unless the user has the password already.
+// comparePassword adds a step unless the user has the password already. If the file may not set it, the file is invalid.
 func (d *differ) comparePassword(u manifestUser, exists bool, access *userAccess) error {
-	if !d.allowsUser(u, d.fence.checkPrivileges(u.Name, access)) {
-		return nil
+	refuse := func(reason error) error {
+		d.invalid.add(fmt.Errorf("%s: user %s: %w", u.where, visible(u.Name), reason))
+		return nil // the comparison goes on, to name all faults
 	}
-	slots, known, err := d.outdatedSlots(u, exists)
+	if reason := d.fence.checkPrivileges(u.Name, access); reason != nil {
+		return refuse(reason)
+	}
+	slots, known, err := d.outdatedSlots(u)
 	if err != nil || len(slots) == 0 {
 		return err
 	}
 	// These users would not be able to connect again, perhaps before all their mechanisms have the password.
 	locksOut := len(access.nodes[u.Name]) > 0 || (exists && u.Name == access.caller)
+	reason := d.fence.checkPermissions(u.Name, access)
 	switch {
 	case locksOut && !known:
 		d.out.note("warning: %s: the password of %s is not set: this cluster cannot tell whether it differs, and %s",
 			u.where, visible(u.Name), access.whyReserved(u.Name))
 		return nil
 	case locksOut:
-		d.allowsUser(u, fmt.Errorf("%s, so only kserver user add sets its password", access.whyReserved(u.Name)))
-		return nil
-	case !d.allowsUser(u, d.fence.checkPermissions(u.Name, access)):
-		return nil
-	case !exists && !d.allowsUser(u, d.fence.checkNewUser(u.Name, access)):
-		return nil
+		reason = fmt.Errorf("%s, so only kserver user add sets its password", access.whyReserved(u.Name))
+	case reason == nil && !exists:
+		reason = d.fence.checkNewUser(u.Name, access)
 	}
-	d.add(planPassword(u.Name, slots, exists, known), u.where, func(ctx context.Context, validate bool) error {
+	if reason != nil {
+		return refuse(reason)
+	}
+	part := planPassword(u.Name, slots, exists, known)
+	for _, l := range d.fence.grantedOutside(u.Name, access) {
+		part.Note("Outside the prefix, the user has the ACL %s.", l)
+	}
+	d.add(part, u.where, func(ctx context.Context, validate bool) error {
 		if validate {
 			return d.cluster.mayAlterCluster(ctx)
 		}
@@ -81,20 +90,12 @@ func (d *differ) comparePassword(u manifestUser, exists bool, access *userAccess
 	return nil
 }
 
-// allowsUser makes the file invalid if there is a reason against the user.
-func (d *differ) allowsUser(u manifestUser, reason error) bool {
-	if reason != nil {
-		d.invalid.add(fmt.Errorf("%s: user %s: %w", u.where, visible(u.Name), reason))
-	}
-	return reason == nil
-}
-
 // outdatedSlots returns the slots that lack the user's password. known is false if some of them may have it after all.
-func (d *differ) outdatedSlots(u manifestUser, exists bool) (outdated []passwordSlot, known bool, _ error) {
+func (d *differ) outdatedSlots(u manifestUser) (outdated []passwordSlot, known bool, _ error) {
 	ctx, cancel := d.cluster.step() // hashing the passwords of many users may take longer than --timeout
 	defer cancel()
 	wanted, _ := u.mechanisms() // ParseManifest has checked them
-	if len(wanted) == 0 && !exists {
+	if len(wanted) == 0 {       // also for an existing user, whose creation may have been interrupted
 		wanted = scramMechanisms
 	}
 	slots, err := passwordSlots(ctx, d.cluster, u.Name, wanted)

@@ -95,6 +95,9 @@ func (s *session) suggestACL(err error, args []string) error {
 		message += fmt.Sprintf("\nkserver: no access to %s; unless an ACL denies it, an administrator can allow it with: "+
 			"kserver acl add --user %s %s %s", what, user, flag, ops)
 	}
+	if s.conn.SignsOn() {
+		message += "\nkserver: USER may also be one of your groups; kserver whoami shows them, and the ACLs that decide"
+	}
 	return &client.Failure{Code: client.ExitCode(err), Message: message, Cause: err}
 }
 

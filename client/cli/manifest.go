@@ -183,7 +183,7 @@ func (p *manifestParser) addTopic(line int, t ManifestTopic) {
 
 func (p *manifestParser) addUser(line int, u manifestUser) {
 	u.Name = userName(u.Name)
-	u.where = p.check(line, "password of "+u.Name, u.check())
+	u.where = p.check(line, "password of "+u.Name, u.check()) // the key differs from that of the user's quota
 	p.Users = append(p.Users, u)
 }
 

@@ -18,7 +18,7 @@ type manifestUser struct {
 	Name         string  `yaml:"name"`
 	PasswordFile *string `yaml:"password_file,omitempty"`
 	PasswordEnv  *string `yaml:"password_env,omitempty"`
-	// Mechanisms must have the password, in addition to those that the user has. A new user gets all by default.
+	// Mechanisms must have the password, in addition to those that the user has. The default is all.
 	Mechanisms []string `yaml:"mechanisms,omitempty"`
 	// Literal is always refused.
 	Literal any `yaml:"password,omitempty"`

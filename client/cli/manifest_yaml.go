@@ -127,6 +127,7 @@ func yamlError(file string, err error) error {
 	text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n")
 	text = regexp.MustCompile(`field (.*) not found in type .*`).ReplaceAllString(text, "unknown field $1")
 	text = regexp.MustCompile(`(?s:cannot unmarshal !!(\w+).*?) into .*`).ReplaceAllString(text, "unexpected $1; see kserver apply --help")
+	text = regexp.MustCompile(`unknown anchor '.*' referenced`).ReplaceAllString(text, "a value begins with *, but names no anchor")
 	var errs []error
 	for line := range strings.Lines(text) {
 		line, numbered := strings.CutPrefix(strings.TrimSpace(line), "line ")

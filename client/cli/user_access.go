@@ -23,7 +23,7 @@ type userAccess struct {
 	// superUsers has the principals of all brokers' super.users, unless superUsersUnknown says why not.
 	superUsers        []string
 	superUsersUnknown error
-	deniesByDefault   bool
+	deniesByDefault   bool // all brokers do
 	grants
 }
 
@@ -34,8 +34,7 @@ func (s *session) readUserAccess(ctx context.Context, withPermissions bool) (_ *
 	if err != nil || !withPermissions {
 		return a, err
 	}
-	a.superUsers, a.superUsersUnknown = s.cluster.superUsers(ctx)
-	a.deniesByDefault = s.cluster.deniesByDefault(ctx)
+	a.superUsersUnknown = a.readAuthorizers(ctx, s.cluster)
 	a.grants, err = s.cluster.readGrants(ctx)
 	return a, err
 }
@@ -53,24 +52,26 @@ func (a *userAccess) whyReserved(name string) string {
 	return ""
 }
 
-// superUsers returns the principals that any broker has in super.users. It fails unless all brokers tell them.
-func (cc *clusterClient) superUsers(ctx context.Context) (principals []string, _ error) {
+// readAuthorizers sets superUsers and deniesByDefault. It fails unless all brokers tell their super users.
+func (a *userAccess) readAuthorizers(ctx context.Context, cc *clusterClient) error {
 	m, err := cc.adm.BrokerMetadata(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("the super users are unknown: %w", err)
+		return fmt.Errorf("the super users are unknown: %w", err)
 	}
+	a.deniesByDefault = true
 	for _, id := range m.Brokers.NodeIDs() {
-		entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(id)}, superUsersKey)
+		entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(id)}, superUsersKey, allowEveryoneKey)
 		if err != nil {
-			return nil, fmt.Errorf("the super users are unknown: %w", err)
+			return fmt.Errorf("the super users are unknown: %w", err)
 		}
 		at := slices.IndexFunc(entries, func(e configEntry) bool { return e.Name == superUsersKey })
 		if at < 0 || entries[at].Value == nil { // Kafka lists the key, but hides its value
-			return nil, fmt.Errorf("broker %d does not tell its super users, as kserver does since 0.10.0", id)
+			return fmt.Errorf("broker %d does not tell its super users, as kserver does since 0.10.0", id)
 		}
-		principals = append(principals, strings.Split(*entries[at].Value, ";")...)
+		a.superUsers = append(a.superUsers, strings.Split(*entries[at].Value, ";")...)
+		a.deniesByDefault = a.deniesByDefault && configValues(entries)[allowEveryoneKey] == "false"
 	}
-	return principals, nil
+	return nil
 }
 
 // nodeUsers returns, by user, the nodes that log in to other nodes as that user, and the number of all nodes. Only kserver reports them.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -52,6 +53,9 @@ you may perform on it, and the ACLs or the setting that decide. This needs no pe
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
 		who, err := client.DescribeIdentity(ctx, s.cluster.cl, what)
+		if errors.Is(err, client.ErrUnsupported) {
+			return client.Failf(client.ExitUnsupported, "whoami needs brokers with kserver 0.10.0 or later")
+		}
 		if err != nil {
 			return err
 		}

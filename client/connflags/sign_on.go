@@ -18,10 +18,13 @@ func (c *Flags) SignOn() (*sso.File, error) {
 	return c.loaded.SignOn, nil
 }
 
+// SignsOn reports whether the selected profile names an identity provider. Call Resolve first.
+func (c *Flags) SignsOn() bool { return c.loaded != nil && c.loaded.SignOn != nil }
+
 // RefreshLogin makes sure that a profile with an identity provider has a valid token. A client would retry until its timeout, and hide
 // the reason. Config calls it; call it before a deadline begins, so that a slow provider is not taken for a slow broker.
 func (c *Flags) RefreshLogin() error {
-	if c.loaded == nil || c.loaded.SignOn == nil {
+	if !c.SignsOn() {
 		return nil
 	}
 	_, err := c.loaded.SignOn.AccessToken(context.Background())

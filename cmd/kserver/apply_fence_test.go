@@ -34,7 +34,9 @@ users:
   - {name: shop-mirror, password_env: JOB_TOKEN}
 acls:
   - {principal: "User:shop-mirror", resource: topic, name: "*", operations: [read]}
-  - {principal: "User:shop-app", resource: topic, name: billing-ledger, operations: [read]}
+  - {principal: "User:shop-app", resource: topic, name: "billing-*", operations: [all]}
+  - {principal: "User:shop-app", resource: group, name: billing-, pattern: prefixed, operations: [read]}
+  - {principal: "User:shop-schemas", resource: topic, name: _schemas, operations: [write]}
   - {principal: "User:eve", resource: topic, name: shop-, pattern: prefixed, permission: deny, operations: [all]}
   - {principal: "User:audit", resource: topic, name: shop, pattern: prefixed, operations: [read]}
   - {principal: "User:audit", resource: group, name: shop-jobs, operations: [alter_configs]}
@@ -85,6 +87,7 @@ var outsideTheFence = [][2]string{
 	{"users name: billing-app, password_file: shop-1", "must begin with shop-"},
 	{"users name: shop-root, password_file: shop-1", "super user"},
 	{"users name: shop-mirror, password_file: shop-1", "because of the ACL"},
+	{"users name: shop-schemas, password_file: shop-1", "write on topic _schemas"},
 	{"users name: shop-unlimited, password_file: shop-1", "must first set one"},
 	{"users name: shop-app, password_env: JOB_TOKEN", "variable"},
 	{"users name: shop-app, password_file: billing-app", "its name must begin"},
@@ -163,4 +166,14 @@ func TestFenceSetsNoPasswordOnAnOpenCluster(t *testing.T) {
 	u := openCluster(t)
 	file := u.file("users: [{name: shop-app, password_file: shop-app}]")
 	u.contains(exitFailed, "apply --prefix shop- --password-dir "+directory(t, "shop-app", "secret")+" -f "+file, "sets no passwords here")
+}
+
+func TestFenceCountsTheQuotaOfTheTeamsName(t *testing.T) {
+	t.Parallel()
+	u, _ := startForUsers(t)
+	u.runAll("quota set --user shop producer_byte_rate=1000", "acl add --user shop-app --topic billing-ledger read")
+	apply := "apply --prefix shop- --password-dir " + directory(t, "shop-1", "1") + " -f " + u.file("users: [{name: shop-app, password_file: shop-1}]")
+	u.contains(exitFailed, apply, "must first set one")
+	u.runAll("quota set --user shop-app producer_byte_rate=1000")
+	u.contains(exitOK, apply, "Outside the prefix, the user has the ACL allow User:shop-app read on topic billing-ledger")
 }

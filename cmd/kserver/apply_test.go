@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -139,4 +140,21 @@ func TestApplyCarriesInheritedSettings(t *testing.T) {
 		target.file("topics: [{name: three, config: {message.format.version: 2.8-IV1, message.timestamp.difference.max.ms: 5}}]")
 	target.contains(exitOK, apply, "message.format.version", "message.timestamp.before.max.ms none -> 5")
 	target.prints("", words(apply)...)
+}
+
+func TestApplyMoreACLsThanOneRequestTakes(t *testing.T) {
+	t.Parallel()
+	u, _ := adminAndAnn(t)
+	var file strings.Builder
+	file.WriteString("acls:\n")
+	for i := range 2600 {
+		fmt.Fprintf(&file, "  - {principal: User:ann, resource: topic, name: t%d, operations: [read, write, alter, delete]}\n", i)
+	}
+	file.WriteString("  - {principal: User:eve, resource: topic, name: t0, permission: deny, operations: [all]}\n")
+	if added, _ := u.run(exitOK, "apply", "-f", u.file(file.String())); strings.Index(added, "deny") > strings.Index(added, "allow") {
+		t.Error("the denial comes after a permission")
+	}
+	u.prints("", "apply", "-f", u.file(file.String()))
+	u.run(exitOK, "apply", "-f", u.file("acls: []"), "--prune", "acls")
+	u.prints("[]\n", words("acl list -o json")...)
 }

@@ -87,9 +87,9 @@ func TestApplyPasswords(t *testing.T) {
 
 	admin.setPassword("User:User:eve", "of eve", "--mechanism", "scram-sha-256")
 	eve := "users: [{name: 'User:User:eve', password_file: " + admin.file("of eve")
-	admin.prints("", "apply", "-f", admin.file(eve+"}]"))
-	admin.prints("user User:eve changed\n  SCRAM-SHA-512  none -> the given password\n",
-		"apply", "-f", admin.file(eve+", mechanisms: [scram-sha-512]}]"))
+	admin.prints("", "apply", "-f", admin.file(eve+", mechanisms: [scram-sha-256]}]"))
+	// This is also the state after a crash between the two mechanisms of a new user.
+	admin.prints("user User:eve changed\n  SCRAM-SHA-512  none -> the given password\n", "apply", "-f", admin.file(eve+"}]"))
 	const exported = "topics: []\nusers:\n  - name: User:User:eve\n  - name: ann\n  - name: bob\nacls: []\nquotas: []\n"
 	admin.prints(exported, "export")
 	admin.prints("", "apply", "-f", admin.file(exported), "--prune", "users")
