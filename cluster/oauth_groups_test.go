@@ -93,7 +93,8 @@ func TestGroupsReachTheController(t *testing.T) {
 			t.Fatalf("node %d: the groups end at %d, and the delegation token is %+v, %v", i+1, expires.UnixMilli(), token, err)
 		}
 		job := scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true}
-		if err := mayCreate(t, client(t, b, kgo.SASL(job.AsSha256Mechanism())), "shop-carts"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		asJob := client(t, b, kgo.SASL(job.AsSha256Mechanism()))
+		if err := mayCreate(t, asJob, "shop-carts"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 			t.Errorf("node %d, with the delegation token: %v", i+1, err)
 		}
 	}
@@ -133,7 +134,9 @@ func TestTokenTakesNoSuperUsersName(t *testing.T) {
 	if _, err := earlier.Read(make([]byte, 1)); err == nil {
 		t.Error("a token that has logged in before the password was known is still a super user")
 	}
-	for user, want := range map[string]string{"admin": "with a password", " admin": "with a password", "ANONYMOUS": "no login", "x": "", "ann": ""} {
+	for user, want := range map[string]string{
+		"admin": "with a password", " admin": "with a password", "ANONYMOUS": "no login", "x": "", "ann": "",
+	} {
 		if text := refusal(user); !strings.Contains(text, want) || (text == "") != (want == "") {
 			t.Errorf("a token for %q: %q, want %q", user, text, want)
 		}

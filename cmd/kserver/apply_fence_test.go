@@ -172,7 +172,8 @@ func TestFenceCountsTheQuotaOfTheTeamsName(t *testing.T) {
 	t.Parallel()
 	u, _ := startForUsers(t)
 	u.runAll("quota set --user shop producer_byte_rate=1000", "acl add --user shop-app --topic billing-ledger read")
-	apply := "apply --prefix shop- --password-dir " + directory(t, "shop-1", "1") + " -f " + u.file("users: [{name: shop-app, password_file: shop-1}]")
+	file := u.file("users: [{name: shop-app, password_file: shop-1}]")
+	apply := "apply --prefix shop- --password-dir " + directory(t, "shop-1", "1") + " -f " + file
 	u.contains(exitFailed, apply, "must first set one")
 	u.runAll("quota set --user shop-app producer_byte_rate=1000")
 	u.contains(exitOK, apply, "Outside the prefix, the user has the ACL allow User:shop-app read on topic billing-ledger")

@@ -30,7 +30,7 @@ func (s *site) holderOf(token string) user {
 }
 
 func startSiteWithGroups(t *testing.T) *site {
-	s := startSite(t, append([]string{configs.GroupsClaim, "groups"}, append(withPasswords, "super.users", "User:admin;Group:platform")...)...)
+	s := startSite(t, append(withPasswords, configs.GroupsClaim, "groups", "super.users", "User:admin;Group:platform")...)
 	admin := s.holderOf(tokenWith("pat", []string{"platform"}))
 	admin.run(exitOK, words("acl add --user Group:shop --topic shop- --prefixed read write")...)
 	admin.run(exitOK, words("acl add --user Group:CN=guests,O=x --topic shop-carts --deny write")...)
@@ -56,7 +56,8 @@ delete     denied   no ACL allows it
 	ann.fails(client.ExitUsage, "not an operation of this resource", words("whoami --group g write")...)
 	s.holderOf(tokenWith("job", nil)).contains(exitOK, "whoami", "no groups")
 	s.holderOf(tokenWith("pat", "platform")).contains(exitOK, "whoami --topic t delete", "allowed super.users has Group:platform")
-	if code, _, stderr := s.holderOf(tokenWith("eve", 7)).execute("whoami"); code == exitOK || !strings.Contains(stderr, "is not a list of strings") {
+	code, _, stderr := s.holderOf(tokenWith("eve", 7)).execute("whoami")
+	if code == exitOK || !strings.Contains(stderr, "is not a list of strings") {
 		t.Errorf("with a malformed claim: exit code %d, %s", code, stderr)
 	}
 }
@@ -68,7 +69,9 @@ func TestGroupsInTheRegistryAndTheAuditLog(t *testing.T) {
 	s.register(web, http.StatusOK, "Bearer "+tokenWith("ann", []string{"shop"}), "shop-carts-value")
 	s.register(web, http.StatusForbidden, "Bearer "+tokenWith("ann", nil), "shop-carts-value")
 	s.register(web, http.StatusForbidden, "Bearer "+tokenWith("ann", []string{"shop", "CN=guests,O=x"}), "shop-carts-value")
-	for token, reason := range map[string]string{tokenWith("ann", "shop,guests"): "one group or several", tokenWith("admin", nil): "with a password"} {
+	for token, reason := range map[string]string{
+		tokenWith("ann", "shop,guests"): "one group or several", tokenWith("admin", nil): "with a password",
+	} {
 		text, _ := s.ask(web, http.StatusUnauthorized, "GET", s.registry+"/subjects", "", "Authorization", "Bearer "+token)
 		if !strings.Contains(text, reason) {
 			t.Errorf("the registry does not say %q: %s", reason, text)

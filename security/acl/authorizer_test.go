@@ -195,7 +195,8 @@ func TestRandom(t *testing.T) {
 				r := Binding{
 					Resource: Topic + Resource(random.IntN(2)), Name: name(), Pattern: Literal + Pattern(random.IntN(2)),
 					Principal: pick("User:*", "User:ann", "User:a", "Group:ann", "Group:a", "Group:a:b", "Group:a,ann", "Group:*"),
-					Host:      pick("*", "*", "10.0.0.1", "::1"), Operation: All + Operation(random.IntN(10)), Permission: Deny + Permission(min(1, random.IntN(4))),
+					Host:      pick("*", "*", "10.0.0.1", "::1"),
+					Operation: All + Operation(random.IntN(10)), Permission: Deny + Permission(min(1, random.IntN(4))),
 				}
 				if random.IntN(4) == 0 {
 					r.Name, r.Pattern = "*", Literal

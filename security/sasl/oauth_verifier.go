@@ -103,7 +103,8 @@ func (v *verifier) Verify(token string) (Identity, error) {
 	}
 	who := Identity{User: strings.TrimSpace(user), Expires: expires}
 	if v.GroupsClaim != "" {
-		if who.Groups, err = groupsIn(claims, v.GroupsClaim); err != nil {
+		who.Groups, err = groupsIn(claims, v.GroupsClaim)
+		if err != nil {
 			return Identity{}, RefusePublicly("the groups of %s are unknown, because the claim %s %v", who.User, v.GroupsClaim, err)
 		}
 	}

@@ -92,7 +92,8 @@ func (r *Request) permitted(kind acl.Resource, name string) acl.Operations {
 func (r *Request) requester() acl.Requester {
 	p := &r.Client.Principal
 	_, origin := acl.SplitOrigin(r.ClientIDString())
-	return acl.Requester{Type: p.Type, Name: p.Name, Groups: r.Client.Groups, Host: r.Client.Addr.Addr().Unmap().WithZone(""), Origin: origin}
+	host := r.Client.Addr.Addr().Unmap().WithZone("")
+	return acl.Requester{Type: p.Type, Name: p.Name, Groups: r.Client.Groups, Host: host, Origin: origin}
 }
 
 // waitWithinGroups returns how long a fetch may wait for records. It is authorized only once, so it must not outlast the client's groups.

@@ -12,7 +12,7 @@ import (
 )
 
 // groupsUnknown is the message for a client if the controller cannot read a protocol.Sender with groups.
-const groupsUnknown = "The active controller has refused the request. To apply the ACLs of your groups, it must run kserver 0.10.0 or later."
+const groupsUnknown = "The active controller has refused the request. To apply your groups, it must run kserver 0.10.0 or later."
 
 // forward sends a client's request to the active controller. It responds once this broker's own
 // metadata includes the change, so that the client's next request sees it.

@@ -32,7 +32,8 @@ func (t *tokens) find(
 		return c, owner, false
 	}
 	_, name, _ := strings.Cut(token.Owner, ":")
-	return t.credential(image, tokenKey{id, m}), sasl.Identity{User: name, Groups: token.Groups, Expires: time.UnixMilli(token.Expires)}, true
+	owner = sasl.Identity{User: name, Groups: token.Groups, Expires: time.UnixMilli(token.Expires)}
+	return t.credential(image, tokenKey{id, m}), owner, true
 }
 
 func (t *tokens) credential(image *metadata.MetadataImage, key tokenKey) sasl.ScramCredential {

@@ -86,7 +86,8 @@ func (l *Logins) VerifyToken(listener, token string) (Verified, error) {
 		if !current() {
 			return Verified{}, fmt.Errorf("%w: the token has expired", ErrRefused)
 		}
-		return Verified{User: identity.User, Mechanism: m.name, Groups: acl.NewGroups(identity.Groups, identity.Expires), Current: current}, nil
+		groups := acl.NewGroups(identity.Groups, identity.Expires)
+		return Verified{User: identity.User, Mechanism: m.name, Groups: groups, Current: current}, nil
 	}
 	return Verified{}, ErrNoMechanism
 }

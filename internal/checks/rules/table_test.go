@@ -219,7 +219,9 @@ var allowed = []rule{
 	{"cluster/api/quota", nil},
 	{"cluster/api/usage", []string{"protocol/operations", "protocol/recordbatch"}},
 	{"cluster/api/telemetry", []string{"protocol/..."}},
-	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations", "security/acl", "security/sasl"}},
+	{"cluster/api/login", []string{
+		"cluster/configs", "cluster/metadata", "protocol", "protocol/operations", "security/acl", "security/sasl",
+	}},
 	{"cluster/api/handlers", []string{
 		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/api/usage", "cluster/configs",
 		"cluster/control/controller", "cluster/link", "cluster/policy",
