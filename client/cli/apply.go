@@ -64,10 +64,10 @@ With --prefix, the file is a team's. It may list, and --prune may delete, only:
           alter_configs and all on groups; no denials
   users   with the prefix, and with a password_file in --password-dir whose name has the prefix too
 
-The team owns every user and every such ACL with the prefix, whoever has added it. Only a super user, and a
-user with an ACL that no team's file could list, stay with the administrator. So do all quotas: if some users
-of the team have one, a new user needs its own first. For passwords, the brokers must deny what no ACL allows.
-Passwords with --prefix, and --prune users, need kserver 0.10.0 or later on all brokers.
+The team owns every user and every such ACL with the prefix, whoever has added it. Only a super user stays
+with the administrator, and a user who may do more outside the prefix than read and write certain names. So do
+all quotas: if some users of the team have one, a new user needs its own first. For passwords, the brokers must
+deny what no ACL allows. Passwords with --prefix, and --prune users, need kserver 0.10.0 or later.
 
 With --dry-run, the exit code is 6 if there is anything to change.`
 

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,7 +36,7 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 	}
 	d.warnOfNewACLs(ctx, missing)
 	d.warnOfLockout(ctx, have, missing)
-	for some := range inSteps(missing, "deny") {
+	for _, some := range inSteps(missing) {
 		d.addACLs(some)
 	}
 	sortACLs(have)
@@ -53,14 +52,23 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 // aclsPerStep keeps a request well within a controller's limit of 10,000 records, and within --timeout on Kafka.
 const aclsPerStep = 1000
 
-// inSteps divides ACLs into steps. If there are several, the ACLs with the given permission come first, so that no step allows more
-// than the first or the last state does.
-func inSteps(lines []aclLine, first string) iter.Seq[[]aclLine] {
-	if len(lines) > aclsPerStep {
-		rank := map[string]int{first: -1}
-		lines = slices.SortedStableFunc(slices.Values(lines), func(a, b aclLine) int { return rank[a.Permission] - rank[b.Permission] })
+// inSteps divides ACLs into steps, in the order in which to add them; they are removed in the opposite order. The ACLs on the cluster
+// come first, because the caller needs them for the other steps. Denials follow, so that no step allows more than the first or the last
+// state does.
+func inSteps(lines []aclLine) [][]aclLine {
+	rank := func(l aclLine) int {
+		switch {
+		case l.Resource == "cluster":
+			return 0
+		case l.Permission == "deny":
+			return 1
+		}
+		return 2
 	}
-	return slices.Chunk(lines, aclsPerStep)
+	if len(lines) > aclsPerStep {
+		lines = slices.SortedStableFunc(slices.Values(lines), func(a, b aclLine) int { return rank(a) - rank(b) })
+	}
+	return slices.Collect(slices.Chunk(lines, aclsPerStep))
 }
 
 func (d *differ) addACLs(lines []aclLine) {

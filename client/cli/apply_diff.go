@@ -50,7 +50,7 @@ func (d *differ) compare(ctx context.Context, m *Manifest) (err error) {
 	if m.Users != nil && err == nil {
 		err = d.compareUsers(ctx, m.Users)
 	}
-	for some := range inSteps(d.prunedACLs, "allow") {
+	for _, some := range slices.Backward(inSteps(d.prunedACLs)) {
 		d.removeACLs(some)
 	}
 	return err

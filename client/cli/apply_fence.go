@@ -18,11 +18,14 @@ import (
 //
 //   - the topics with a prefix, and their settings, none of which names another resource;
 //   - the ACLs that allow any principal to use topics, groups and transactional ids with a prefix;
-//   - the users with a prefix, except super users, and those with an ACL that only an administrator can add;
+//   - the users with a prefix, except super users, and those who may manage something outside it;
 //   - the files with a prefix in --password-dir.
 //
 // Denials are outside, because they could lock administrators out, and an administrator's denials must stay. So are all quotas.
 type fence []string
+
+// teamResources are the types of the resources that can have a team's prefix.
+var teamResources = []string{"topic", "group", "transactional_id"}
 
 // validate refuses prefixes that cannot be meant for a team, and values of --prune that are outside any fence.
 func (f fence) validate(prune []string) error {
@@ -100,7 +103,7 @@ func (f fence) checkACL(l aclLine) error {
 	switch {
 	case !f.exists():
 		return nil
-	case !slices.Contains([]string{"topic", "group", "transactional_id"}, l.Resource):
+	case !slices.Contains(teamResources, l.Resource):
 		return errOutside("the resource must be a topic, a group or a transactional id")
 	case l.Permission != "allow":
 		return errOutside("only an administrator denies access")
@@ -140,16 +143,21 @@ func (f fence) checkPrivileges(name string, a *userAccess) error {
 	return nil
 }
 
-// checkPermissions refuses a user with a permission that only an administrator can have granted. The team would get it with the
-// password. What another team's file can grant does not count, or that team could take the user away from this one.
+// checkPermissions refuses a user who may do more outside the fence than use what others have shared with it. The team would get that
+// with the password. Sharing must not count, or it would take the user away from its team.
 func (f fence) checkPermissions(name string, a *userAccess) error {
 	for _, l := range f.grantedOutside(name, a) {
-		teamMayGrant := l.Name != acl.Wildcard && !coversInternalTopics(l.Name) && (fence{l.Name}).checkACL(l) == nil
-		if !teamMayGrant {
+		if !l.onlyShares() {
 			return errOutside("only an administrator changes it, with kserver user, because of the ACL %s", visible(l.String()))
 		}
 	}
 	return nil
+}
+
+// onlyShares reports whether the ACL lets clients use, but not manage, resources that may be one team's.
+func (l aclLine) onlyShares() bool {
+	uses := slices.Contains([]string{"read", "write", "describe", "describe_configs"}, l.Operation)
+	return uses && slices.Contains(teamResources, l.Resource) && l.Name != acl.Wildcard && !coversInternalTopics(l.Name)
 }
 
 // grantedOutside returns the ACLs outside the fence that allow a user something.

@@ -64,7 +64,11 @@ func (d *differ) comparePassword(u manifestUser, exists bool, access *userAccess
 	// These users would not be able to connect again, perhaps before all their mechanisms have the password.
 	locksOut := len(access.nodes[u.Name]) > 0 || (exists && u.Name == access.caller)
 	reason := d.fence.checkPermissions(u.Name, access)
+	stored := func(slot passwordSlot) bool { return slot.oldIterations > 0 }
+	onlyAddsDefault := exists && u.Mechanisms == nil && !slices.ContainsFunc(slots, stored) // the password itself is unchanged
 	switch {
+	case onlyAddsDefault && (locksOut || reason != nil):
+		return nil
 	case locksOut && !known:
 		d.out.note("warning: %s: the password of %s is not set: this cluster cannot tell whether it differs, and %s",
 			u.where, visible(u.Name), access.whyReserved(u.Name))
@@ -144,8 +148,8 @@ func (d *differ) removeUser(u kadm.DescribedUserSCRAM, access *userAccess) {
 		d.out.note("user %s is not in the file, but stays: %s", visible(u.User), reason)
 		return
 	}
-	if err := d.fence.checkPermissions(u.User, access); err != nil {
-		d.out.note("user %s is not in the file, but stays: %v", visible(u.User), err)
+	if err := d.fence.checkPermissions(u.User, access); err != nil { // the team may believe that it has withdrawn a password
+		d.invalid.add(fmt.Errorf("user %s cannot be pruned: %w; to keep it, list it without a password", visible(u.User), err))
 		return
 	}
 	if access.superUsersUnknown != nil {

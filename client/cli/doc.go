@@ -1,5 +1,5 @@
 // Package cli implements kserver's client commands: topic, partition, produce, consume, schema,
-// group, transaction, config, quota, user, acl, cluster, link, login and logout. They work with any Kafka
+// group, transaction, config, quota, user, acl, cluster, link, login and whoami. They work with any Kafka
 // cluster, except where they need a private API, and import nothing from the broker.
 //
 // [Commands] returns them for a parent command to add. Each command is in the files named after it.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -84,16 +85,15 @@ func needed(image *metadata.MetadataImage, key string) bool {
 // ControllerProblems says what a dedicated controller allows although the brokers deny it. Such a node declares no settings, so it
 // compares itself with the brokers.
 func ControllerProblems(image *metadata.MetadataImage, node *configs.Broker) []string {
-	key := configs.AuthorizerClass
-	if node.Authorizer != nil {
-		if !node.Network.ControllerIgnoresGroups() {
-			return nil
-		}
-		key = configs.GroupsClaim
-	}
+	ownClaims := node.Network.GroupsClaims(node.Network.Controller)
 	for _, b := range established(image, nil) {
-		if b.values[key] != "" && needed(image, key) {
-			return []string{fmt.Sprintf("it has no %s, but broker %d enforces the cluster's ACLs", key, b.id)}
+		claims := b.values[configs.GroupsClaim]
+		differs := func(own string) bool { return !slices.Contains(strings.Split(claims, ","), own) }
+		switch {
+		case node.Authorizer == nil && b.values[configs.AuthorizerClass] != "" && needed(image, configs.AuthorizerClass):
+			return []string{fmt.Sprintf("it has no %s, but broker %d enforces the cluster's ACLs", configs.AuthorizerClass, b.id)}
+		case claims != "" && slices.ContainsFunc(ownClaims, differs) && needed(image, configs.GroupsClaim):
+			return []string{fmt.Sprintf("it takes tokens without %s=%s, which broker %d has", configs.GroupsClaim, claims, b.id)}
 		}
 	}
 	return nil

@@ -49,7 +49,7 @@ func TestBrokerWithoutTheClaimOfGroups(t *testing.T) {
 
 func TestControllerWithoutTheClaimOfGroups(t *testing.T) {
 	const module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
-	for claim, problems := range map[string]int{"": 1, "groups": 0} {
+	for claim, problems := range map[string]int{"": 1, "group": 1, "groups": 0} {
 		node, err := configs.ParseBroker(testkit.Pairs(configs.FlagSetting, []string{
 			"process.roles", "controller", "node.id", "9", "controller.quorum.voters", "9@127.0.0.1:9093",
 			configs.AuthorizerClass, authorizer, "sasl.jaas.config", module + ` required unsecuredLoginStringClaim_sub="x";`,

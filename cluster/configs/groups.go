@@ -36,9 +36,9 @@ func (s Security) oauth() *OAuth {
 	return nil
 }
 
-// GroupsClaims returns the distinct values of GroupsClaim on the client listeners that take tokens, in order. "" stands for none.
-func (n *Network) GroupsClaims() (claims []string) {
-	for _, l := range n.Listeners {
+// GroupsClaims returns the distinct values of GroupsClaim on those of the listeners that take tokens, in order. "" stands for none.
+func (n *Network) GroupsClaims(listeners []Listener) (claims []string) {
+	for _, l := range listeners {
 		if o := n.Security[l.Name].oauth(); o != nil {
 			claims = append(claims, o.GroupsClaim)
 		}
@@ -49,15 +49,7 @@ func (n *Network) GroupsClaims() (claims []string) {
 
 // HasGroups reports whether a client of this node can have groups.
 func (n *Network) HasGroups() bool {
-	return slices.ContainsFunc(n.GroupsClaims(), func(claim string) bool { return claim != "" })
-}
-
-// ControllerIgnoresGroups reports whether a controller listener takes tokens, and finds no groups in them.
-func (n *Network) ControllerIgnoresGroups() bool {
-	return slices.ContainsFunc(n.Controller, func(l Listener) bool {
-		o := n.Security[l.Name].oauth()
-		return o != nil && o.GroupsClaim == ""
-	})
+	return slices.ContainsFunc(n.GroupsClaims(n.Listeners), func(claim string) bool { return claim != "" })
 }
 
 // checkGroups refuses listeners that take the same tokens but find other groups in them: a user could choose the listener on which a

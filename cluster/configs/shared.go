@@ -31,7 +31,7 @@ func (b *Broker) SharedSettings() map[string]string {
 	}
 	if b.Authorizer != nil {
 		s[AuthorizerClass], s[AllowEveryone] = standardAuthorizer, fmt.Sprint(b.Authorizer.Open)
-		if claims := b.Network.GroupsClaims(); claims != nil {
+		if claims := b.Network.GroupsClaims(b.Network.Listeners); claims != nil {
 			s[GroupsClaim] = strings.Join(claims, ",")
 		}
 	}

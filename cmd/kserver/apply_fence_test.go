@@ -34,8 +34,9 @@ users:
   - {name: shop-mirror, password_env: JOB_TOKEN}
 acls:
   - {principal: "User:shop-mirror", resource: topic, name: "*", operations: [read]}
-  - {principal: "User:shop-app", resource: topic, name: "billing-*", operations: [all]}
+  - {principal: "User:shop-app", resource: topic, name: "billing-*", operations: [read, write]}
   - {principal: "User:shop-app", resource: group, name: billing-, pattern: prefixed, operations: [read]}
+  - {principal: "User:shop-admin", resource: topic, name: billing-, pattern: prefixed, operations: [alter_configs]}
   - {principal: "User:shop-schemas", resource: topic, name: _schemas, operations: [write]}
   - {principal: "User:eve", resource: topic, name: shop-, pattern: prefixed, permission: deny, operations: [all]}
   - {principal: "User:audit", resource: topic, name: shop, pattern: prefixed, operations: [read]}
@@ -64,6 +65,9 @@ func (c fencedCluster) applyAsTeam(entries []string, flags ...string) (code int,
 	return code, stderr
 }
 
+// keptUser lists a user of the administrator's, whom the team may not prune.
+const keptUser = "users name: shop-mirror"
+
 const teamACL = "acls principal: 'User:shop-app', "
 
 var insideTheFence = []string{
@@ -71,7 +75,6 @@ var insideTheFence = []string{
 	"topics name: shop-orders",
 	"users name: shop-app, password_file: shop-1",
 	"users name: 'User:shop-worker', password_file: ./shop-2",
-	"users name: shop-mirror",
 	teamACL + "resource: topic, name: shop-, pattern: prefixed, operations: [all]",
 	teamACL + "resource: group, name: shop-, pattern: prefixed, operations: [read, delete]",
 	teamACL + "resource: transactional_id, name: shop-pay, operations: [write]",
@@ -87,6 +90,7 @@ var outsideTheFence = [][2]string{
 	{"users name: billing-app, password_file: shop-1", "must begin with shop-"},
 	{"users name: shop-root, password_file: shop-1", "super user"},
 	{"users name: shop-mirror, password_file: shop-1", "because of the ACL"},
+	{"users name: shop-admin, password_file: shop-1", "alter_configs on"},
 	{"users name: shop-schemas, password_file: shop-1", "write on topic _schemas"},
 	{"users name: shop-unlimited, password_file: shop-1", "must first set one"},
 	{"users name: shop-app, password_env: JOB_TOKEN", "variable"},
@@ -125,6 +129,7 @@ func TestFenceRefusesBeforeAnyChange(t *testing.T) {
 	c.contains(exitFailed, "apply --prefix shop. -f "+c.file("topics: [{name: shop_a}]"), "topic shop_a: outside")
 	c.contains(exitFailed, "apply --prefix U -f "+c.file("users: [{name: 'User:shop-root'}]"), "user shop-root: outside")
 	c.contains(exitFailed, "apply --prefix shop- -f "+c.file("users: [{name: shop-app, password_file: shop-1}]"), "needs --password-dir")
+	c.contains(exitFailed, "apply --prefix shop- --prune users -f "+c.file("users: []"), "shop-mirror cannot be pruned")
 	c.contains(exitUsage, "apply --prefix shop- --prune quotas -f "+c.file("quotas: []"), "sets quotas")
 	for _, prefix := range words("_ . __c _sch .schemas") {
 		c.contains(exitUsage, "apply --prefix "+prefix+" -f "+c.file("acls: []"), "would cover internal topics")
@@ -138,7 +143,7 @@ func TestNothingOutsideTheFenceChanges(t *testing.T) {
 	before, _ := c.run(exitOK, "export")
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 40 {
-		var entries []string
+		entries := []string{keptUser}
 		for _, entry := range insideTheFence {
 			if r.IntN(2) == 0 {
 				entries = append(entries, entry)
@@ -154,7 +159,7 @@ func TestNothingOutsideTheFenceChanges(t *testing.T) {
 		}
 		c.prints("", "apply", "-f", c.outside, "--dry-run") // this compares the passwords too
 	}
-	if code, stderr := c.applyAsTeam(nil, "--prune=topics,users,acls"); code != exitOK {
+	if code, stderr := c.applyAsTeam([]string{keptUser}, "--prune=topics,users,acls"); code != exitOK {
 		t.Fatal(stderr)
 	}
 	c.prints(before, "export")
@@ -177,4 +182,13 @@ func TestFenceCountsTheQuotaOfTheTeamsName(t *testing.T) {
 	u.contains(exitFailed, apply, "must first set one")
 	u.runAll("quota set --user shop-app producer_byte_rate=1000")
 	u.contains(exitOK, apply, "Outside the prefix, the user has the ACL allow User:shop-app read on topic billing-ledger")
+}
+
+func TestFenceAcceptsAnUnchangedPasswordForOneMechanism(t *testing.T) {
+	t.Parallel()
+	u, _ := startForUsers(t)
+	u.setPassword("shop-app", "1", "--mechanism", "scram-sha-512")
+	u.runAll("acl add --user shop-app --cluster describe")
+	file := u.file("users: [{name: shop-app, password_file: shop-1}]")
+	u.contains(exitOK, "apply --prefix shop- --password-dir "+directory(t, "shop-1", "1")+" -f "+file, "nothing to change")
 }

@@ -144,17 +144,19 @@ func TestApplyCarriesInheritedSettings(t *testing.T) {
 
 func TestApplyMoreACLsThanOneRequestTakes(t *testing.T) {
 	t.Parallel()
-	u, _ := adminAndAnn(t)
+	u, ann := adminAndAnn(t)
 	var file strings.Builder
 	file.WriteString("acls:\n")
 	for i := range 2600 {
 		fmt.Fprintf(&file, "  - {principal: User:ann, resource: topic, name: t%d, operations: [read, write, alter, delete]}\n", i)
 	}
 	file.WriteString("  - {principal: User:eve, resource: topic, name: t0, permission: deny, operations: [all]}\n")
-	if added, _ := u.run(exitOK, "apply", "-f", u.file(file.String())); strings.Index(added, "deny") > strings.Index(added, "allow") {
+	file.WriteString("  - {principal: User:ann, resource: cluster, operations: [all]}\n")
+	added, _ := u.run(exitOK, "apply", "-f", u.file(file.String()))
+	if strings.Index(added, "deny") > strings.Index(added, "read on topic") {
 		t.Error("the denial comes after a permission")
 	}
 	u.prints("", "apply", "-f", u.file(file.String()))
-	u.run(exitOK, "apply", "-f", u.file("acls: []"), "--prune", "acls")
+	ann.run(exitOK, "apply", "-f", u.file("acls: []"), "--prune", "acls") // she needs her own ACL until the last step
 	u.prints("[]\n", words("acl list -o json")...)
 }

@@ -64,7 +64,8 @@ func (l *Logins) isSuperUser(name string) bool {
 func (r reservedNames) inSettings(name string) bool {
 	has := func(m configs.Mechanism) bool {
 		_, plain := m.Passwords[name]
-		return plain || m.Own.User == name || (m.Kerberos != nil && strings.HasPrefix(m.Kerberos.Principal, name+"/"))
+		keytab := m.Kerberos != nil && strings.HasPrefix(strings.Replace(m.Kerberos.Principal, "@", "/", 1)+"/", name+"/")
+		return plain || keytab || m.Own.User == name
 	}
 	for _, s := range r.cfg.Security {
 		if s.SASL != nil && slices.ContainsFunc(s.SASL.Mechanisms, has) {
