@@ -22,7 +22,7 @@ var withoutDryRun = func() map[string]string {
 	for name := range strings.SplitSeq("acl list,cluster,cluster apis,cluster controllers,cluster health,cluster log-dirs,config get,"+
 		"doctor,export,group describe,group list,health,inspect,keys,migrate check,migrate status,quota list,restore list,restore verify,"+
 		"schema check,schema get,schema list,schema versions,top,topic describe,topic list,transaction describe,transaction list,"+
-		"link list,link status,link verify,restore newer,restore offsets,user list,version", ",") {
+		"link list,link status,link verify,restore newer,restore offsets,user list,whoami,version", ",") {
 		reasons[name] = "it only reads"
 	}
 	for _, name := range words("acl config group link migrate partition quota restore schema topic transaction user") {

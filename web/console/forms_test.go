@@ -48,7 +48,7 @@ const viaRegistry = "it uses the registry's REST API, and forms run commands onl
 // reading lists the read-only commands.
 var reading = strings.Fields(`topic-list topic-describe group-list group-describe transaction-list transaction-describe config-get quota-list
 	user-list acl-list cluster cluster-health cluster-apis cluster-log-dirs cluster-controllers
-	schema-list schema-get schema-versions schema-check top export link-list link-status link-verify`)
+	schema-list schema-get schema-versions schema-check top export link-list link-status link-verify whoami`)
 
 // Every command that changes the cluster has a form in the console.
 func TestEveryChangeHasAForm(t *testing.T) {

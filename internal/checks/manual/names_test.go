@@ -26,10 +26,12 @@ var features = strings.Fields(`
 // keysOfSubscriptions are those of client-metrics subscriptions.
 var keysOfSubscriptions = []string{"interval.ms"}
 
-// lookAlikes are not keys: they are filters of the console, values of the Helm chart, topics, a key of Kafka 3, and librdkafka's.
+// lookAlikes are not keys: they are filters of the console, values of the Helm chart, topics, a claim, a key of Kafka 3,
+// and librdkafka's.
 var lookAlikes = []string{
 	"key.id", "header.source", "recovery.number", "dlq.jobs", "main.checkpoints.internal", "message.format.version", "connect.name",
-	"sasl.mechanisms", "sasl.username", "sasl.password", "ssl.ca.location", "enable.ssl.certificate.verification",
+	"sasl.mechanisms", "sasl.username", "sasl.password", "ssl.ca.location", "enable.ssl.certificate.verification", "auth.users",
+	"realm_access.roles",
 }
 
 // isKey reports whether name is a configuration key of brokers, topics, groups or subscriptions.

@@ -346,7 +346,7 @@ var largeLibraries = map[string][]string{
 	"github.com/jcmturner/gokrb5/v8/client": {"security/sasl/kerberos", "cluster/transport"},
 	"github.com/aws/aws-sdk-go-v2/aws":      {"security/awsidentity", "engine/objstore/s3", "cluster/tier/stores"},
 	"github.com/coreos/go-oidc/v3/oidc":     {"security/sso", "web/console"},
-	"golang.org/x/oauth2":                   {"security/sso", "security/sso/ssotest", "web/console"},
+	"golang.org/x/oauth2":                   {"security/sso", "security/sso/ssotest", "web/console", "internal/checks/waystest"},
 	"github.com/bufbuild/protocompile/parser": {
 		"schema/protobuf", "schema/parsers", "client/records", "client/schemas", "web/console", "web/registry",
 		"cmd/kserver/internal/restore",
