@@ -104,6 +104,7 @@ var (
 	ErrOffsetOutOfRange             = partlog.ErrOffsetOutOfRange
 	ErrOffsetMoved                  = partlog.ErrOffsetMoved
 	ErrOutOfOrderSequence           = partlog.ErrOutOfOrderSequence
+	ErrNotFirstBatch                = partlog.ErrNotFirstBatch
 	ErrInvalidProducerEpoch         = partlog.ErrInvalidProducerEpoch
 	ErrInvalidTxnState              = partlog.ErrInvalidTxnState
 	ErrTxnNotVerified               = partlog.ErrTxnNotVerified

@@ -42,9 +42,11 @@ var (
 
 // Batch is a valid batch of a client for a partition of a mirror.
 type Batch struct {
-	Partition      *replica.Partition
-	Records        recordbatch.Batch
-	ProduceVersion int16
+	Partition *replica.Partition
+	Records   recordbatch.Batch
+	// ProduceVersion and CheckFirstBatch are as in engine.AppendOptions, for a batch that a promotion makes local.
+	ProduceVersion  int16
+	CheckFirstBatch bool
 	Outcome
 
 	request *forwardRequest // nil once it has an outcome
@@ -163,7 +165,7 @@ func (m *Manager) dispatchHeld() {
 // appendHere serves a batch that was held during a promotion. The log knows the producers that were forwarded.
 func (m *Manager) appendHere(b *Batch) {
 	records := slices.Clone(b.Records) // the append changes them, and the request reads them after a timeout
-	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: b.ProduceVersion}
+	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: b.ProduceVersion, CheckFirstBatch: b.CheckFirstBatch}
 	m.disk(b.Partition.Log().Dir()).Post(func() {
 		info, err := b.Partition.Append(records, replica.AnyEpoch, true, o)
 		outcome := Outcome{Info: info}

@@ -65,6 +65,7 @@ var engineCodes = []struct {
 }{
 	{engine.ErrOffsetOutOfRange, protocol.OffsetOutOfRange},
 	{engine.ErrOutOfOrderSequence, protocol.OutOfOrderSequenceNumber},
+	{engine.ErrNotFirstBatch, protocol.NotEnoughReplicas},
 	{engine.ErrInvalidProducerEpoch, protocol.InvalidProducerEpoch},
 	{engine.ErrInvalidTxnState, protocol.InvalidTxnState},
 	{engine.ErrTxnNotVerified, protocol.InvalidTxnState},

@@ -6,6 +6,7 @@ import "errors"
 // its Kafka error code.
 var (
 	ErrOutOfOrderSequence           = errors.New("out of order sequence number")
+	ErrNotFirstBatch                = errors.New("an earlier batch of this producer may be missing")
 	ErrInvalidProducerEpoch         = errors.New("producer epoch is fenced")
 	ErrInvalidTxnState              = errors.New("invalid transaction state")
 	ErrTxnNotVerified               = errors.New("partition is not verified as part of the transaction")

@@ -177,6 +177,14 @@ func (p *State) Check(b recordbatch.Batch, produceVersion int16) error {
 	return nil
 }
 
+// CheckFirst rejects a batch of an unknown producer unless it has sequence 0. Check accepts it, because the producer may have expired.
+func (p *State) CheckFirst(b recordbatch.Batch) error {
+	if b.BaseSequence() != 0 && p.entries.get(b.ProducerID()) == nil {
+		return fmt.Errorf("%w: producer %d begins with sequence %d", ErrNotFirstBatch, b.ProducerID(), b.BaseSequence())
+	}
+	return nil
+}
+
 // CheckEpoch rejects a batch of a fenced producer.
 func (p *State) CheckEpoch(b recordbatch.Batch) error {
 	if e := p.entries.get(b.ProducerID()); e != nil && b.ProducerEpoch() < e.epoch {

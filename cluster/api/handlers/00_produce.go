@@ -210,6 +210,9 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		return func() { d.awaitLeadership(p) }
 	case aerr != nil:
 		d.failPartition(&part, topic, aerr)
+		if p != nil && protocol.ErrorCode(part.ErrorCode).Retriable() {
+			d.r.Client.order.postponeIfEarlier(p, rp.Records)
+		}
 		if p != nil && rejectedByLog(aerr) {
 			part.LogStartOffset = p.Log().LogStartOffset()
 		}
@@ -283,6 +286,7 @@ func (d *delayedProduce) appendInOrder(p *replica.Partition, where position, rec
 	info engine.AppendInfo, err error,
 ) {
 	order, forwards := &d.r.Client.order, d.forwards(p)
+	o.CheckFirstBatch = p.Leadership().Mirror.State != "" && order.mayFollowLostBatch(p, records)
 	switch {
 	case order.overtakes(p, records):
 		return info, errOvertakes
@@ -298,7 +302,8 @@ func (d *delayedProduce) appendInOrder(p *replica.Partition, where position, rec
 	switch {
 	case rejected || (err == nil && !forwards):
 		order.settle(p, records)
-	case err != nil && (d.schemas.Failed(err) || (forwards && protocol.CodeOf(err).Retriable())):
+	case err == nil:
+	case d.schemas.Failed(err), errors.Is(err, engine.ErrNotFirstBatch), forwards && protocol.CodeOf(err).Retriable():
 		order.postpone(p, records)
 	}
 	return info, err

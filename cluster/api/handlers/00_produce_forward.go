@@ -44,7 +44,8 @@ func (d *delayedProduce) prepareForward(p *replica.Partition, where position, re
 	}
 	info, err := p.Validate(records, o)
 	if err == nil {
-		d.forwarded = append(d.forwarded, forwarded{&link.Batch{Partition: p, ProduceVersion: d.req.Version}, where})
+		batch := &link.Batch{Partition: p, ProduceVersion: o.ProduceVersion, CheckFirstBatch: o.CheckFirstBatch}
+		d.forwarded = append(d.forwarded, forwarded{batch, where})
 	}
 	return info, err
 }

@@ -13,6 +13,10 @@ import (
 // a link could not forward it. A log accepts any sequence from a producer that it does not know. The client would then take the
 // earlier batch for written, or write it after the later one.
 //
+// A failover can lose a producer's first batch unseen by this connection: on another one, on another leader, or after the source has
+// accepted it. So a former mirror refuses an unknown producer's later batch once. Clients send their batches again in order: if the
+// same batch comes next, no earlier one is left, and the log has only forgotten the producer.
+//
 // It serves one connection, and is not safe for concurrent use. It has at most one batch for each partition.
 type produceOrder map[metadata.PartitionID]sequenced
 
@@ -20,6 +24,12 @@ type produceOrder map[metadata.PartitionID]sequenced
 type sequenced struct {
 	writer   sequenceWriter
 	sequence int32
+}
+
+// follows reports whether s is a later batch of the same writer.
+func (s sequenced) follows(other sequenced) bool {
+	ahead := (s.sequence - other.sequence) & math.MaxInt32 // sequences wrap around
+	return s.writer == other.writer && ahead > 0 && ahead <= math.MaxInt32/2
 }
 
 // sequenceWriter includes the leader epoch, because another leader may get the batch.
@@ -48,8 +58,13 @@ func (o *produceOrder) overtakes(p *replica.Partition, records []byte) bool {
 	}
 	id, this, _ := identify(p, records)
 	first, waits := (*o)[id]
-	ahead := (this.sequence - first.sequence) & math.MaxInt32 // sequences wrap around
-	return waits && this.writer == first.writer && ahead > 0 && ahead <= math.MaxInt32/2
+	return waits && this.follows(first)
+}
+
+// mayFollowLostBatch reports whether records are from a producer that a link can have forwarded, and are not the batch to send again.
+func (o *produceOrder) mayFollowLostBatch(p *replica.Partition, records []byte) bool {
+	id, this, ok := identify(p, records)
+	return ok && this.writer.producerID >= recordbatch.FirstUniqueProducerID && this != (*o)[id]
 }
 
 // postpone notes that the producer must send records again.
@@ -58,6 +73,17 @@ func (o *produceOrder) postpone(p *replica.Partition, records []byte) {
 		if *o == nil {
 			*o = produceOrder{}
 		}
+		(*o)[id] = this
+	}
+}
+
+// postponeIfEarlier is postpone for records that have failed for any reason, and precede the batch to send again.
+func (o *produceOrder) postponeIfEarlier(p *replica.Partition, records []byte) {
+	if len(*o) == 0 {
+		return
+	}
+	id, this, ok := identify(p, records)
+	if first, waits := (*o)[id]; ok && waits && first.follows(this) {
 		(*o)[id] = this
 	}
 }

@@ -31,6 +31,8 @@ type AppendOptions struct {
 	// MaxDecompressed, if not 0, is the caller's budget: a client batch fails with ErrCostly if its records decompress to more
 	// bytes, or need recompression.
 	MaxDecompressed int64
+	// CheckFirstBatch rejects a client batch with ErrNotFirstBatch if the log does not know its producer, and its sequence is not 0.
+	CheckFirstBatch bool
 	// CheckTxn rejects a batch that would begin a transaction with ErrTxnNotVerified, unless producer.TxnGuard
 	// is still valid.
 	CheckTxn bool

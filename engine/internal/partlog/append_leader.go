@@ -16,7 +16,7 @@ import (
 // batches of the other origin (one or more in b) are only checked for integrity and fencing. Validation and
 // decompression run outside the log's lock.
 //
-// Errors: ErrWouldBlock, ErrFencedEpoch, *recordbatch.InvalidError, ErrOutOfOrderSequence, ErrInvalidProducerEpoch,
+// Errors: ErrWouldBlock, ErrFencedEpoch, *recordbatch.InvalidError, ErrOutOfOrderSequence, ErrNotFirstBatch, ErrInvalidProducerEpoch,
 // ErrInvalidTxnState, ErrTxnNotVerified, ErrTransactionCoordinatorFenced, ErrUnexpectedOffset, ErrStorage (with ErrDiskFull when
 // there was no space), ErrLogClosed, and those of the Inspector.
 func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
@@ -98,7 +98,11 @@ func (a *pendingAppend) checkProducers() (dup producer.Batch, found bool, err er
 			if found {
 				return dup, true, nil
 			}
-			if err = producers.Check(batch, a.ProduceVersion); err == nil && a.CheckTxn {
+			err = producers.Check(batch, a.ProduceVersion)
+			if err == nil && a.CheckFirstBatch {
+				err = producers.CheckFirst(batch)
+			}
+			if err == nil && a.CheckTxn {
 				err = producers.CheckBegin(batch, a.TxnGuard)
 			}
 		default:

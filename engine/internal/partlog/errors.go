@@ -21,6 +21,9 @@ var (
 	// ErrOutOfOrderSequence: the batch does not continue its producer's sequence. Kafka code 45.
 	ErrOutOfOrderSequence = producer.ErrOutOfOrderSequence
 
+	// ErrNotFirstBatch: see AppendOptions.CheckFirstBatch. Kafka code 19, which every producer retries.
+	ErrNotFirstBatch = producer.ErrNotFirstBatch
+
 	// ErrInvalidProducerEpoch: the producer's epoch is older than its latest epoch in this log. Kafka code 47.
 	ErrInvalidProducerEpoch = producer.ErrInvalidProducerEpoch
 
