@@ -34,6 +34,7 @@ func notForwarded(why string) *protocol.Error {
 var (
 	errNotCurrent     = notForwarded("it lags, or does not copy")
 	errForwardMemory  = notForwarded("too many records wait for the source")
+	errNotSentInTime  = notForwarded("the request has timed out before its turn")
 	errForwardTimeout = protocol.Errorf(protocol.RequestTimedOut,
 		"The mirror's source has not confirmed the records. It may have stored them.")
 	errOldProducerID = protocol.Errorf(protocol.PolicyViolation,
@@ -53,13 +54,18 @@ type Batch struct {
 	link    *link           // whose memory it uses, or nil
 	led     *partition      // from sendToSource on, like floor
 	floor   int64
+	// mayBeStored is set once the source or the local log has been given the batch.
+	mayBeStored bool
 }
 
 // Outcome is the result of a Batch.
 type Outcome struct {
 	Info engine.AppendInfo
 	Err  *protocol.Error
-	// AtSource means that the offsets are the source's. The mirror may still lack them.
+	// RecordErrors goes with Err. A message may be empty.
+	RecordErrors []recordbatch.RecordError
+	// AtSource means that the offsets are the source's. The mirror may still lack them. If Err is set too, it is
+	// DUPLICATE_SEQUENCE_NUMBER, which the client may get only when the mirror has committed Info.LastOffset.
 	AtSource bool
 }
 
@@ -92,7 +98,7 @@ func (m *Manager) Forward(batches []*Batch, timeout time.Duration, done func(lef
 		}}
 		timer.Reset(timeout, func() {
 			for _, b := range batches {
-				b.answer(failure(errForwardTimeout))
+				b.expire()
 			}
 		})
 		for _, b := range batches {
@@ -119,7 +125,7 @@ func (m *Manager) take(b *Batch) {
 // dispatch carries out the verdict for a batch.
 func (m *Manager) dispatch(b *Batch) {
 	if b.request == nil {
-		b.end(failure(errForwardTimeout))
+		b.end(failure(errNotSentInTime))
 		return
 	}
 	var p *partition
@@ -164,6 +170,7 @@ func (m *Manager) dispatchHeld() {
 
 // appendHere serves a batch that was held during a promotion. The log knows the producers that were forwarded.
 func (m *Manager) appendHere(b *Batch) {
+	b.mayBeStored = true
 	records := slices.Clone(b.Records) // the append changes them, and the request reads them after a timeout
 	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: b.ProduceVersion, CheckFirstBatch: b.CheckFirstBatch}
 	m.disk(b.Partition.Log().Dir()).Post(func() {
@@ -191,6 +198,15 @@ func (b *Batch) end(outcome Outcome) {
 		b.link.forwardBytes -= len(b.Records) + batchOverhead
 	}
 	b.answer(outcome)
+}
+
+// expire answers a batch whose request has timed out.
+func (b *Batch) expire() {
+	if b.mayBeStored {
+		b.answer(failure(errForwardTimeout))
+	} else {
+		b.answer(failure(errNotSentInTime))
+	}
 }
 
 // answer sets the outcome, unless the batch has one.

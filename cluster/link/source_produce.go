@@ -1,15 +1,12 @@
 package link
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/peer"
-	"kserver/engine"
 	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -22,22 +19,8 @@ const (
 	// produceBytes is the size from which a request takes no further batch.
 	produceBytes = 1 << 20
 	// deniedFor is how long a status reports that the source has denied a write.
-	deniedFor   = time.Minute
-	deniesWrite = "the source denies the link's user Write on the topic"
+	deniedFor = time.Minute
 )
-
-var (
-	errUnsent = notForwarded("the source is not reachable")
-	errDenied = notForwarded(deniesWrite)
-)
-
-// passedCodes are the errors that mean the same to a client as to the link. Any other is about the link's route or its user.
-var passedCodes = []protocol.ErrorCode{
-	protocol.CorruptMessage, protocol.MessageTooLarge, protocol.RecordListTooLarge, protocol.InvalidTimestamp, protocol.InvalidRecord,
-	protocol.UnsupportedForMessageFormat, protocol.UnsupportedCompressionType, protocol.PolicyViolation,
-	protocol.OutOfOrderSequenceNumber, protocol.InvalidProducerEpoch, protocol.UnknownProducerID,
-	protocol.NotEnoughReplicas, protocol.NotEnoughReplicasAfterAppend,
-}
 
 // outbox holds the batches for one broker of the source. They need no order: a client's connection has one request here at a time.
 type outbox struct {
@@ -94,12 +77,12 @@ func (box *outbox) take(now time.Time) (batches []*Batch) {
 	box.queue = slices.DeleteFunc(box.queue, func(b *Batch) bool {
 		switch {
 		case b.request == nil:
-			b.answered(failure(errForwardTimeout), now)
+			b.answered(failure(errNotSentInTime), now)
 		case taken[b.led.name()] || bytes >= produceBytes:
 			return false
 		default:
 			batches, bytes = append(batches, b), bytes+len(b.Records)
-			taken[b.led.name()] = true
+			taken[b.led.name()], b.mayBeStored = true, true
 		}
 		return true
 	})
@@ -122,7 +105,7 @@ func (l *link) produce(t *serial.Task, on channel, batches []*Batch) {
 		outcome := failure(errForwardTimeout)
 		if result := results[b.led.name()]; result != nil {
 			outcome = b.outcomeOf(result)
-		} else if errors.Is(err, peer.ErrUnreachable) {
+		} else if neverSent(err) {
 			outcome = failure(errUnsent)
 		}
 		if outcome.Err == errDenied {
@@ -147,29 +130,6 @@ func produceRequest(batches []*Batch) *kmsg.ProduceRequest {
 	return req
 }
 
-func (b *Batch) outcomeOf(result *kmsg.ProduceResponseTopicPartition) Outcome {
-	// Only a duplicate can be older than its request. Any other such offset belongs to a different log than the mirror's.
-	plausible := result.BaseOffset < maxOffset && (result.BaseOffset >= b.floor || (result.BaseOffset >= 0 && b.Records.HasProducerID()))
-	switch code := protocol.ErrorCode(result.ErrorCode); {
-	case code == protocol.None && plausible:
-		return Outcome{AtSource: true, Info: engine.AppendInfo{
-			FirstOffset: result.BaseOffset, LastOffset: result.BaseOffset + int64(b.Records.LastOffsetDelta()),
-			LogAppendTime: result.LogAppendTime, LogStartOffset: result.LogStartOffset, LeaderEpoch: b.led.epoch,
-		}}
-	case code == protocol.TopicAuthorizationFailed || code == protocol.ClusterAuthorizationFailed:
-		return failure(errDenied)
-	case slices.Contains(passedCodes, code):
-		why := code.Message()
-		if result.ErrorMessage != nil {
-			why = sentence(errors.New(*result.ErrorMessage))
-		}
-		outcome := failure(protocol.Errorf(code, "The mirror's source responds: %s", why))
-		outcome.Info.LogStartOffset = result.LogStartOffset
-		return outcome
-	}
-	return failure(errForwardTimeout)
-}
-
 // answered ends a batch whose verdict was sendToSource.
 func (b *Batch) answered(outcome Outcome, now time.Time) {
 	var got offsetRange
@@ -180,5 +140,9 @@ func (b *Batch) answered(outcome Outcome, now time.Time) {
 		b.led.forwarding.expose(got)
 	}
 	b.led.forwarding.answered(b.floor, got, now)
+	if outcome.Err != nil && outcome.Err.Code == protocol.DuplicateSequenceNumber {
+		b.link.m.confirmDuplicate(b, outcome)
+		return
+	}
 	b.end(outcome)
 }

@@ -140,7 +140,7 @@ func newSequence(t *testing.T, address string) sequenceOf {
 	return sequenceOf{t: t, cl: cl, id: id}
 }
 
-func (s sequenceOf) send(sequence int32) (protocol.ErrorCode, int64, string) {
+func (s sequenceOf) exchange(sequence int32) *kmsg.ProduceResponse {
 	s.t.Helper()
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: s.id, BaseSequence: sequence}})
 	b.Append(1000, nil, make([]byte, s.valueBytes))
@@ -156,7 +156,12 @@ func (s sequenceOf) send(sequence int32) (protocol.ErrorCode, int64, string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	p := resp.Topics[0].Partitions[0]
+	return resp
+}
+
+func (s sequenceOf) send(sequence int32) (protocol.ErrorCode, int64, string) {
+	s.t.Helper()
+	p := s.exchange(sequence).Topics[0].Partitions[0]
 	if p.ErrorMessage == nil {
 		return protocol.ErrorCode(p.ErrorCode), p.BaseOffset, ""
 	}

@@ -318,17 +318,25 @@ func (d *delayedProduce) failPartition(part *kmsg.ProduceResponseTopicPartition,
 	part.ErrorMessage = kmsg.StringPtr(e.Text())
 	var invalid *recordbatch.InvalidError
 	if errors.As(err, &invalid) {
-		for _, re := range invalid.Records {
-			r := kmsg.NewProduceResponseTopicPartitionErrorRecord()
-			r.RelativeOffset, r.ErrorMessage = int32(re.Index), kmsg.StringPtr(re.Message)
-			part.ErrorRecords = append(part.ErrorRecords, r)
-		}
+		addRecordErrors(part, invalid.Records)
 	}
 	if d.r.redirects(e) && d.r.Version >= 10 {
 		var hint *protocol.LeaderIDAndEpoch
 		if hint, d.leaders = leaderHint(topic, part.Partition, d.leaders); hint != nil {
 			part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.LeaderID, hint.LeaderEpoch
 		}
+	}
+}
+
+// addRecordErrors names the bad records of a batch. For one without a message, clients show that of the partition.
+func addRecordErrors(part *kmsg.ProduceResponseTopicPartition, errs []recordbatch.RecordError) {
+	for _, e := range errs {
+		r := kmsg.NewProduceResponseTopicPartitionErrorRecord()
+		r.RelativeOffset = int32(e.Index)
+		if e.Message != "" {
+			r.ErrorMessage = kmsg.StringPtr(e.Message)
+		}
+		part.ErrorRecords = append(part.ErrorRecords, r)
 	}
 }
 

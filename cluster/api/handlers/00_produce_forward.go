@@ -82,11 +82,13 @@ func (d *delayedProduce) takeForwarded() {
 		} else {
 			order.postpone(f.Partition, f.Records)
 		}
-		switch {
-		case f.Err != nil:
+		if f.Err != nil {
 			topic, _ := d.b.Replicas.TopicByID(f.Partition.TopicID())
 			d.failPartition(part, topic, f.Err)
-		case d.req.Acks != 0:
+			addRecordErrors(part, f.RecordErrors)
+		}
+		acknowledges := f.Err == nil || f.AtSource
+		if acknowledges && d.req.Acks != 0 {
 			var limit time.Duration
 			if !f.Records.HasProducerID() {
 				limit = min(maxMirrorWait, time.Duration(d.req.TimeoutMs)*time.Millisecond/2)
