@@ -1,6 +1,7 @@
 package link
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -22,7 +23,9 @@ const (
 	maxForwardLag = 10 * time.Second
 	// maxStartWait is how long a batch waits for a new leader's first response from the source.
 	maxStartWait = 2 * time.Second
-	// A request's timeout counts within these limits. Kafka ignores it unless acks is all, so some clients send 0.
+	// NoTimeout is the timeout of a request without acks. Its client cannot learn of a refusal, so it waits out any pause of a quota.
+	NoTimeout time.Duration = math.MaxInt64
+	// Any other timeout counts within these limits. Kafka ignores it unless acks is all, so some clients send 0.
 	minForwardTimeout, maxForwardTimeout = time.Second, 30 * time.Second
 )
 
@@ -34,6 +37,7 @@ func notForwarded(why string) *protocol.Error {
 var (
 	errNotCurrent     = notForwarded("it lags, or does not copy")
 	errForwardMemory  = notForwarded("too many records wait for the source")
+	errOverQuota      = notForwarded("the link's user is over its quota there")
 	errNotSentInTime  = notForwarded("the request has timed out before its turn")
 	errForwardTimeout = protocol.Errorf(protocol.RequestTimedOut,
 		"The mirror's source has not confirmed the records. It may have stored them.")
@@ -54,6 +58,9 @@ type Batch struct {
 	link    *link           // whose memory it uses, or nil
 	led     *partition      // from sendToSource on, like floor
 	floor   int64
+	// quota is the last one that it has asked, or nil. waited is the age of its request when that quota has last held it back.
+	quota  *produceQuota
+	waited time.Duration
 	// mayBeStored is set once the source or the local log has been given the batch.
 	mayBeStored bool
 }
@@ -75,7 +82,9 @@ func failure(err *protocol.Error) Outcome {
 
 // forwardRequest is a call of Forward.
 type forwardRequest struct {
-	began   time.Time
+	began time.Time
+	// sendBy ends the wait for a quota. A batch that is sent later may time out at the source, and its retry would be a duplicate.
+	sendBy  time.Time
 	pending int
 	done    func()
 }
@@ -88,13 +97,18 @@ func (m *Manager) Forwards(topic metadata.UUID) bool {
 }
 
 // Forward passes batches to the sources of their mirrors. It owns them until it calls done, with what is left of the timeout.
-func (m *Manager) Forward(batches []*Batch, timeout time.Duration, done func(left time.Duration)) {
-	timeout = min(max(timeout, minForwardTimeout), maxForwardTimeout)
+func (m *Manager) Forward(batches []*Batch, timeout time.Duration, done func(left time.Duration, _ Throttle)) {
+	if timeout == NoTimeout {
+		timeout = 2 * maxThrottle
+	} else {
+		timeout = min(max(timeout, minForwardTimeout), maxForwardTimeout)
+	}
 	m.post(func() {
 		began, timer := m.now(), serial.Timer{Clock: m.cfg.Clock, Executor: m.requests.Executor}
-		request := &forwardRequest{began: began, pending: len(batches), done: func() {
+		request := &forwardRequest{began: began, sendBy: began.Add(timeout * 3 / 4), pending: len(batches), done: func() {
 			timer.Stop()
-			done(max(timeout-m.now().Sub(began), minForwardTimeout))
+			now := m.now()
+			done(max(timeout-now.Sub(began), minForwardTimeout), throttleOf(batches, now))
 		}}
 		timer.Reset(timeout, func() {
 			for _, b := range batches {
@@ -147,8 +161,23 @@ func (m *Manager) dispatch(b *Batch) {
 	case b.Records.HasProducerID() && b.Records.ProducerID() < recordbatch.FirstUniqueProducerID:
 		b.end(failure(errOldProducerID))
 	default:
-		b.led, b.floor = p, state.send()
+		m.sendWithinQuota(b, p)
+	}
+}
+
+// sendWithinQuota sends a batch, holds it until the source's quota allows that, or refuses it if that would be too late.
+func (m *Manager) sendWithinQuota(b *Batch, p *partition) {
+	now := m.now()
+	b.quota = &b.link.outboxOf(p).quota
+	if b.quota.admit(b.request, len(b.Records), now) {
+		b.led, b.floor = p, p.forwarding.send()
 		b.link.enqueue(b)
+		return
+	}
+	b.waited = now.Sub(b.request.began)
+	m.hold(b)
+	if now.Add(b.quota.pause(now)).After(b.request.sendBy) {
+		b.answer(failure(errOverQuota)) // the next dispatch frees it, and unblocks the quota
 	}
 }
 
@@ -163,6 +192,11 @@ func (m *Manager) hold(b *Batch) {
 func (m *Manager) dispatchHeld() {
 	held := m.held
 	m.held = nil
+	for _, b := range held {
+		if b.quota != nil {
+			b.quota.blocked = false
+		}
+	}
 	for _, b := range held {
 		m.dispatch(b)
 	}

@@ -62,7 +62,7 @@ type Manager struct {
 	requests  serial.Tasks
 	serving   int                        // the number of operators' requests among them
 	disks     map[string]serial.Executor // for the calls that block on a log directory
-	held      []*Batch                   // their verdict was holdBatch
+	held      []*Batch                   // their verdict was holdBatch, or they wait for a quota
 	holdTimer serial.Timer
 }
 

@@ -27,16 +27,20 @@ type outbox struct {
 	queue []*Batch
 	lanes int
 	idle  []func(struct{}) // each wakes a lane
+	quota produceQuota     // has admitted the queue
+}
+
+// outboxOf returns the outbox for the source's leader of a partition.
+func (l *link) outboxOf(p *partition) *outbox {
+	if l.outboxes[p.route.broker] == nil {
+		l.outboxes[p.route.broker] = &outbox{}
+	}
+	return l.outboxes[p.route.broker]
 }
 
 // enqueue sends a batch to the leader of its partition.
 func (l *link) enqueue(b *Batch) {
-	broker := b.led.route.broker
-	box := l.outboxes[broker]
-	if box == nil {
-		box = &outbox{}
-		l.outboxes[broker] = box
-	}
+	broker, box := b.led.route.broker, l.outboxOf(b.led)
 	box.queue = append(box.queue, b)
 	if len(box.queue) == 1 { // otherwise a lane is about to take the queue, or all are busy
 		l.wakeLane(broker, box)
@@ -58,13 +62,12 @@ func (l *link) wakeLane(broker int32, box *outbox) {
 
 func (l *link) keepProducing(t *serial.Task, on channel, box *outbox) {
 	for {
-		t.Sleep(l.source.pause(on))
 		batches := box.take(l.m.now())
 		if len(box.queue) > 0 {
 			l.wakeLane(on.broker, box)
 		}
 		if len(batches) > 0 {
-			l.produce(t, on, batches)
+			l.produce(t, on, box, batches)
 		} else {
 			serial.Await(t, func(wake func(struct{})) { box.idle = append(box.idle, wake) })
 		}
@@ -90,7 +93,7 @@ func (box *outbox) take(now time.Time) (batches []*Batch) {
 }
 
 // produce sends one request, and never repeats it: only the producer knows whether that is safe.
-func (l *link) produce(t *serial.Task, on channel, batches []*Batch) {
+func (l *link) produce(t *serial.Task, on channel, box *outbox, batches []*Batch) {
 	r, err := l.source.exchange(t, on, produceRequest(batches), maxForwardTimeout, nil)
 	results := map[operations.Partition]*kmsg.ProduceResponseTopicPartition{}
 	if resp, ok := r.(*kmsg.ProduceResponse); ok {
@@ -101,6 +104,9 @@ func (l *link) produce(t *serial.Task, on channel, batches []*Batch) {
 		}
 	}
 	now := l.m.now()
+	if err == nil {
+		l.obeyQuota(box, batches, l.source.pause(on), now)
+	}
 	for _, b := range batches {
 		outcome := failure(errForwardTimeout)
 		if result := results[b.led.name()]; result != nil {
@@ -112,6 +118,27 @@ func (l *link) produce(t *serial.Task, on channel, batches []*Batch) {
 			b.led.deniedUntil = now.Add(deniedFor)
 		}
 		b.answered(outcome, now)
+	}
+	if box.quota.blocked {
+		l.m.dispatchHeld()
+	}
+}
+
+// obeyQuota notes the throttle time of a response. During a pause, the batches in the queue wait with all others.
+func (l *link) obeyQuota(box *outbox, answered []*Batch, throttle time.Duration, now time.Time) {
+	bytes := 0
+	for _, b := range answered {
+		bytes += len(b.Records)
+	}
+	box.quota.responded(bytes, throttle, now)
+	if throttle == 0 {
+		return
+	}
+	queue := box.queue
+	box.queue = nil
+	for _, b := range queue {
+		b.land(offsetRange{}, now)
+		l.m.dispatch(b)
 	}
 }
 
@@ -130,6 +157,12 @@ func produceRequest(batches []*Batch) *kmsg.ProduceRequest {
 	return req
 }
 
+// land notes that a batch is no longer on its way to the source, which has given it the offsets got.
+func (b *Batch) land(got offsetRange, now time.Time) {
+	b.quota.release(len(b.Records))
+	b.led.forwarding.answered(b.floor, got, now)
+}
+
 // answered ends a batch whose verdict was sendToSource.
 func (b *Batch) answered(outcome Outcome, now time.Time) {
 	var got offsetRange
@@ -139,7 +172,7 @@ func (b *Batch) answered(outcome Outcome, now time.Time) {
 	if !b.Records.HasProducerID() {
 		b.led.forwarding.expose(got)
 	}
-	b.led.forwarding.answered(b.floor, got, now)
+	b.land(got, now)
 	if outcome.Err != nil && outcome.Err.Code == protocol.DuplicateSequenceNumber {
 		b.link.m.confirmDuplicate(b, outcome)
 		return

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol"
@@ -113,4 +115,31 @@ func TestDuplicateAtTheSourceWaitsForTheMirror(t *testing.T) {
 	source.disconnect() // a fetch session would not send the batch again
 	u.awaitMirrored(3)
 	s.refused(1, protocol.DuplicateSequenceNumber, "source")
+}
+
+func TestSourcesQuotaHoldsBackAllProducers(t *testing.T) {
+	t.Parallel()
+	source, u := forwardToAnsweringSource(t)
+	const pause = 5 * time.Minute
+	source.answer.Store(new(func(resp *kmsg.ProduceResponse) { resp.ThrottleMillis = int32(pause.Milliseconds()) }))
+	for _, want := range []protocol.ErrorCode{protocol.None, protocol.NotEnoughReplicas} {
+		resp := newSequence(t, source.target).exchange(0)
+		code, throttle := protocol.ErrorCode(resp.Topics[0].Partitions[0].ErrorCode), time.Duration(resp.ThrottleMillis)*time.Millisecond
+		if code != want || throttle < pause/2 || throttle > 2*pause {
+			t.Fatalf("%s with a throttle time of %v, want %s and about %v", code, throttle, want, pause)
+		}
+	}
+
+	// Without acks, a refusal would lose the record. It waits, and holds up neither the copy nor the promotion.
+	unacknowledged := clientOf(t, source.target, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.NoAck()))
+	if err := unacknowledged.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("waits")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	source.real.run(exitOK, words("produce orders -v direct")...)
+	u.awaitMirrored(3)
+	u.awaitOutput("1 topic promoted", words("link promote prod")...)
+	u.prints("direct\nwaits\n", words("consume orders --from 2 -n 2")...)
+	if got := source.produces.Load(); got != 1 {
+		t.Errorf("the source has got %d requests, want 1", got)
+	}
 }

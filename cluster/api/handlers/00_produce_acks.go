@@ -128,7 +128,7 @@ func (d *delayedProduce) respond(allDone bool) {
 	}
 	r := d.r
 	r.chargeTime()
-	d.resp.ThrottleMillis = r.throttleMs()
+	d.resp.ThrottleMillis = max(d.resp.ThrottleMillis, r.throttleMs()) // see throttleBySource
 	for _, n := range endpoints(d.b, r.Client.Listener, d.leaders) {
 		e := kmsg.NewProduceResponseBroker()
 		e.NodeID, e.Host, e.Port, e.Rack = n.NodeID, n.Host, n.Port, n.Rack

@@ -62,13 +62,24 @@ func (d *delayedProduce) awaitLink() {
 		batches[i] = f.Batch
 	}
 	timeout := time.Duration(d.req.TimeoutMs) * time.Millisecond
-	d.b.Links.Forward(batches, timeout, func(left time.Duration) {
+	if d.req.Acks == 0 {
+		timeout = link.NoTimeout
+	}
+	d.b.Links.Forward(batches, timeout, func(left time.Duration, throttle link.Throttle) {
 		d.r.Post(func() {
 			d.req.TimeoutMs = int32(left.Milliseconds())
+			d.throttleBySource(throttle)
 			d.takeForwarded()
 			d.attach()
 		})
 	})
+}
+
+// throttleBySource slows the client as the source's quota would (KIP-219). The response also counts the time that the request has
+// waited: a client then pauses by itself instead of waiting in the link, and Java extends the timeouts of its other requests. Loop only.
+func (d *delayedProduce) throttleBySource(t link.Throttle) {
+	d.r.use.pause = max(d.r.use.pause, t.Pause)
+	d.resp.ThrottleMillis = int32((t.Pause + t.Waited).Milliseconds())
 }
 
 // takeForwarded puts the link's results into the response. Loop only.
