@@ -104,7 +104,7 @@ func printMirrors(w io.Writer, mirrors []operations.MirrorStatus) error {
 	headings := "TOPIC PARTITIONS STATE" + lagHeadings
 	forwards := slices.ContainsFunc(mirrors, func(m operations.MirrorStatus) bool { return m.Forwarding != nil })
 	if forwards {
-		headings += "FORWARDED DIRECT NO-DIRECT-FOR "
+		headings += "FORWARDED DIRECT LAST-DIRECT-RECORD "
 	}
 	for _, m := range mirrors {
 		state := string(m.State)
@@ -123,13 +123,32 @@ func printMirrors(w io.Writer, mirrors []operations.MirrorStatus) error {
 		lag, lagTime, contact := lagCells(m.MirrorLag, m.State == operations.Mirroring)
 		row := []string{m.Topic, fmt.Sprint(m.PartitionCount), state, lag, lagTime, contact}
 		if t := m.Forwarding; t != nil {
-			row = append(row, fmt.Sprint(t.Forwarded), fmt.Sprint(t.Direct), knownTime(t.QuietMs, ""))
+			row = append(row, trafficCells(t.Recent)...)
 		} else if forwards {
 			row = append(row, "", "", "")
 		}
 		rows = append(rows, append(row, m.Problem))
 	}
 	return Table(w, headings+"PROBLEM", rows)
+}
+
+// trafficCells returns the rates of forwarded and of direct records, and the time of the last direct one.
+func trafficCells(t *operations.RecentTraffic) []string {
+	if t == nil {
+		return []string{"unknown", "unknown", "unknown"}
+	}
+	last := knownTime(t.LastDirectMs, " ago")
+	if t.LastDirectMs == operations.Unknown {
+		last = "none in the " + knownTime(t.WatchedMs, " watched")
+	}
+	return []string{knownRate(t.ForwardedRate), knownRate(t.DirectRate), last}
+}
+
+func knownRate(perSecond float64) string {
+	if perSecond == operations.Unknown {
+		return "unknown"
+	}
+	return fmt.Sprintf("%.1f/s", perSecond)
 }
 
 func printMirrorPartitions(w io.Writer, mirrors []operations.MirrorStatus) error {

@@ -3,7 +3,6 @@ package link
 import (
 	"cmp"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"kserver/protocol/operations"
@@ -28,13 +27,13 @@ const (
 	refuseBatch
 )
 
-// traffic counts the offsets that the source's partitions of one topic have gained while this broker led their mirrors.
-type traffic struct{ forwarded, direct atomic.Int64 }
-
 // forwarding is the state of one partition in one leader epoch. It tells the offsets that this leader has sent to the source from
 // all others, whether their fetch or their acknowledgement arrives first.
 type forwarding struct {
 	*traffic
+	// forwards is the mirror's setting. watch is zero without it.
+	forwards  bool
+	watch     watch
 	heldUntil time.Time
 	// end is the source's last known end. All offsets below counted have been classified.
 	end, counted int64
@@ -90,11 +89,26 @@ func (f *forwarding) answered(floor int64, got offsetRange, now time.Time) {
 
 // saw notes an end of the source.
 func (f *forwarding) saw(end int64, now time.Time) {
+	f.end = max(f.end, end)
+	if f.forwards && !f.watch.begun() {
+		f.watch = beginWatch(f.end, now)
+	}
 	if f.quietSince.IsZero() {
 		f.counted, f.exposedEnd, f.quietSince = end, end, now
+		f.watch.doubt(now) // the last leader's batches may be on their way
 	}
-	f.end = max(f.end, end)
 	f.count(now)
+	if f.counted >= f.end {
+		f.watch.note(0, 0, now)
+	}
+}
+
+// setForwards follows the mirror's setting.
+func (f *forwarding) setForwards(forwards bool) {
+	f.forwards = forwards
+	if !forwards {
+		f.watch = watch{}
+	}
 }
 
 // count classifies the offsets that no unanswered batch can have.
@@ -103,18 +117,27 @@ func (f *forwarding) count(now time.Time) {
 	if len(f.unanswered) > 0 {
 		limit = f.unanswered[0]
 	}
+	if f.counted >= limit {
+		return
+	}
+	var forwarded, direct int64
 	for f.counted < limit {
 		next := offsetRange{limit, limit}
 		if len(f.accepted) > 0 && f.accepted[0].first < limit {
 			next, f.accepted = f.accepted[0], f.accepted[1:]
 		}
 		if next.first > f.counted {
-			f.direct.Add(next.first - f.counted)
+			if f.watch.begun() {
+				direct += max(0, next.first-max(f.counted, f.watch.from))
+			}
 			f.counted, f.quietSince = next.first, now
 		}
-		f.forwarded.Add(max(0, next.next-f.counted))
+		forwarded += max(0, next.next-f.counted)
 		f.counted = max(f.counted, next.next)
 	}
+	f.forwarded.Add(forwarded)
+	f.direct.Add(direct)
+	f.watch.note(forwarded, direct, now)
 }
 
 // expose notes an accepted batch without a producer id. Its acknowledgement waits for the mirror only briefly.

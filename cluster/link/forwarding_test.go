@@ -51,7 +51,7 @@ func (s *forwardingScript) run(t *testing.T, d *datadriven.TestData) string {
 	now := time.Unix(s.seconds, 0)
 	switch d.Cmd {
 	case "new":
-		*s = forwardingScript{forwarding: forwarding{traffic: new(traffic)}, floors: map[string]int64{}}
+		*s = forwardingScript{forwarding: forwarding{traffic: new(traffic), forwards: true}, floors: map[string]int64{}}
 		return ""
 	case "batch":
 		verdict := s.decide(operations.MirrorState(state), !d.HasArg("lagging"), d.HasArg("may-wait"), now)

@@ -171,6 +171,7 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 			}
 			p.of, p.wanted = m, l.State == operations.LinkActive && m.State == operations.Mirroring
 			p.forwarding.traffic = m.traffic
+			p.forwarding.setForwards(m.forwards)
 			l.led, l.ledByID[p.id] = append(l.led, p), p
 		}
 	}

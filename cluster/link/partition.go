@@ -122,6 +122,8 @@ type progress struct {
 	QuietMs int64 `json:"quiet_ms"`
 	Drained bool  `json:"drained,omitempty"`
 	Denied  bool  `json:"denied,omitempty"`
+	// Recent is nil if it is unknown, as in a report of release 0.9.
+	Recent *operations.RecentTraffic `json:"recent,omitempty"`
 }
 
 var unknownLag = operations.MirrorLag{Records: operations.Unknown, Ms: operations.Unknown, ContactMs: operations.Unknown}
@@ -134,7 +136,7 @@ func (p *partition) progress(now time.Time, nowMs int64) progress {
 	r := progress{MirrorPartition: unknownPartition(p.id.Index), Topic: p.id.TopicID, Epoch: p.epoch, Final: p.final(), Settled: p.settled}
 	r.OpenTxns, r.Problem, r.Stopped = p.openTxns, sentence(p.problem), isStop(p.problem)
 	r.QuietMs, r.Drained, r.Denied = p.forwarding.quietMs(now), p.forwarding.drained(now), now.Before(p.deniedUntil)
-	r.Exposed = p.forwarding.exposed(p.log.HighWatermark())
+	r.Exposed, r.Recent = p.forwarding.exposed(p.log.HighWatermark()), p.forwarding.watch.recent(now)
 	r.History, r.Unverified = p.history, p.history.Doubts > p.history.Verified
 	if p.fetching && p.problem == nil && nowMs < p.throttledMs && nowMs > inMs(p.seen.ms, refreshInterval) {
 		r.Problem = fmt.Sprintf("a quota of the source holds it back for another %d s", 1+(p.throttledMs-nowMs)/1000)

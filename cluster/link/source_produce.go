@@ -168,6 +168,8 @@ func (b *Batch) answered(outcome Outcome, now time.Time) {
 	var got offsetRange
 	if outcome.Err == nil {
 		got = offsetRange{outcome.Info.FirstOffset, outcome.Info.LastOffset + 1}
+	} else if mayBeWritten(outcome.Err.Code) {
+		b.led.forwarding.watch.doubt(now)
 	}
 	if !b.Records.HasProducerID() {
 		b.led.forwarding.expose(got)

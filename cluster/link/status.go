@@ -160,9 +160,10 @@ func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
 
 func (v *view) trafficOf(m *mirror) *operations.MirrorTraffic {
 	sum := v.traffic[m.Name]
-	sum.QuietMs = math.MaxInt64
+	sum.QuietMs, sum.Recent = math.MaxInt64, &operations.RecentTraffic{LastDirectMs: operations.Unknown, WatchedMs: math.MaxInt64}
 	for i := range m.Partitions {
-		sum.QuietMs = min(sum.QuietMs, v.of(m, i).QuietMs)
+		own := v.of(m, i)
+		sum.QuietMs, sum.Recent = min(sum.QuietMs, own.QuietMs), addRecent(sum.Recent, own.Recent)
 	}
 	return &sum
 }

@@ -92,7 +92,7 @@ func TestPromotionUnderLoad(t *testing.T) {
 	u.prints("3\td\n", words("consume orders --from 3 -e --columns offset,value")...)
 	source.prints("3\td\n", words("consume orders --from 3 -e --columns offset,value")...)
 	u.awaitOutput(`"forwarded_records": 1,`, words("link status prod -o json")...)
-	u.contains(exitOK, "link status prod", "forward orders", "FORWARDED DIRECT", " ago 1 0 ")
+	u.contains(exitOK, "link status prod", "forward orders", "FORWARDED DIRECT LAST-DIRECT-RECORD", "none in the ")
 	expectHTTP(t, endpoint+metrics.Path, http.StatusOK, `kserver_link_forwarded_records_total{link="prod",topic="orders"} 1`)
 	expectHTTP(t, endpoint+metrics.Path, http.StatusOK, `kserver_link_direct_records_total{link="prod",topic="orders"} 0`)
 

@@ -191,12 +191,25 @@ type MirrorLag struct {
 
 // MirrorTraffic says how records reach the source of a mirror.
 type MirrorTraffic struct {
-	// Forwarded and Direct count the offsets that came through this cluster, and the others. Each broker counts from its start.
-	// A forwarded batch whose response was lost counts as direct.
+	// Forwarded and Direct count the offsets that came through this cluster, and the others. They add up the counters of the brokers that
+	// respond, so they fall when one stops. A forwarded batch whose response was lost counts as direct.
 	Forwarded int64 `json:"forwarded_records"`
 	Direct    int64 `json:"direct_records"`
 	// QuietMs is for how long no partition is known to have had a direct record, or Unknown.
 	QuietMs int64 `json:"quiet_ms"`
+	// Recent is nil while the leader of any partition cannot tell.
+	Recent *RecentTraffic `json:"recent,omitempty"`
+}
+
+// RecentTraffic is what the present leaders of a mirror have seen since it forwards.
+type RecentTraffic struct {
+	// The rates are records per second over the last five to ten seconds, or Unknown.
+	ForwardedRate float64 `json:"forwarded_per_second"`
+	DirectRate    float64 `json:"direct_per_second"`
+	// WatchedMs is for how long all partitions have been watched. LastDirectMs is the age of the last direct record, or Unknown
+	// if there was none in that time.
+	WatchedMs    int64 `json:"watched_ms"`
+	LastDirectMs int64 `json:"last_direct_ms"`
 }
 
 // LinkStatus describes a link.

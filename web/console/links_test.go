@@ -8,6 +8,20 @@ import (
 	"kserver/protocol/operations"
 )
 
+func TestLinksPageShowsTraffic(t *testing.T) {
+	const unknown = operations.Unknown
+	for want, recent := range map[string]*operations.RecentTraffic{
+		"rates and last direct record unknown":                 nil,
+		"forwarded 12/s, direct 3/s":                           {ForwardedRate: 12, DirectRate: 3},
+		"forwarded –, direct –":                                {ForwardedRate: unknown, DirectRate: unknown},
+		"last direct record: 2 s ago":                          {LastDirectMs: 2000, WatchedMs: 9000},
+		"last direct record: unknown, none in the 9 s watched": {LastDirectMs: unknown, WatchedMs: 9000},
+	} {
+		mirror := operations.MirrorStatus{Topic: "t", State: operations.Mirroring, Forwarding: &operations.MirrorTraffic{Recent: recent}}
+		shows(t, render(t, "links", newLinksPage(&url.URL{}, []operations.LinkStatus{{Mirrors: []operations.MirrorStatus{mirror}}})), want)
+	}
+}
+
 func TestLinksPage(t *testing.T) {
 	unknown := operations.MirrorLag{Records: operations.Unknown, Ms: operations.Unknown, ContactMs: 90_000}
 	l := operations.LinkStatus{Name: "prod", MirrorLag: unknown, Problems: []string{"the source says <no>"}, Hidden: 2}
