@@ -45,6 +45,7 @@ func (n *Node) composeGroups(shares *backend.Shares) (err error) {
 	topics := backend.Topics{Image: n.control.Image}
 	groups := n.cfg.groupConfig(storage, topics, n.wheel)
 	groups.Mirroring, groups.Majority = topics.Mirroring, &n.majority
+	groups.Admit = func(id string, topics []string, done func(*protocol.Error)) { n.links.Admit(id, topics, done) } // composed later
 	groups.OffsetsRetention = func() time.Duration { return n.minimum.Load().OffsetsRetention(n.cfg.Broker.Offsets.Retention) }
 	groups.KeepsUsableOffsets = func() bool { return n.minimum.Load().KeepsUsableOffsets(n.cfg.Broker.Offsets.KeepsUsable) }
 	groups.LogStarts = shares.LogStarts

@@ -17,7 +17,7 @@ type rolling struct {
 	session session // of the member at the source
 	// interrupted means that the member at the source has lost its place, or has left.
 	interrupted bool
-	// copied is set once the target has an offset of the group, and joined once it has admitted the other member.
+	// copied is set once the target has an offset of the group, and joined once it has given the other member partitions.
 	copied, joined bool
 }
 
@@ -25,18 +25,19 @@ const rollingMember = "member"
 
 func (l *clusterLink) rollingGroup() string { return l.source.label + "rolling" }
 
-// keepHeartbeating joins the rolling group. answered gets the member's epoch or 0, and reports whether to go on.
-func (l *clusterLink) keepHeartbeating(c *client, epoch int32, sending func(), answered func(protocol.ErrorCode, int32) bool) {
+// keepHeartbeating joins the rolling group. answered gets the member's epoch or 0, and whether the response has partitions. It reports
+// whether to go on.
+func (l *clusterLink) keepHeartbeating(c *client, epoch int32, sending func(), answered func(protocol.ErrorCode, int32, bool) bool) {
 	request := func() kmsg.Request {
 		sending()
 		return rollingHeartbeat(l.rollingGroup(), epoch)
 	}
 	c.askCoordinator(coordinator.KeyGroup, l.rollingGroup(), request, func(r kmsg.Response) {
-		code := protocol.RequestTimedOut
+		code, assigned := protocol.RequestTimedOut, false
 		if resp, ok := r.(*kmsg.ConsumerGroupHeartbeatResponse); ok {
 			code = protocol.ErrorCode(resp.ErrorCode)
 			if code == protocol.None {
-				epoch = resp.MemberEpoch
+				epoch, assigned = resp.MemberEpoch, resp.Assignment != nil && len(resp.Assignment.Topics) > 0
 			}
 		}
 		if code == protocol.FencedMemberEpoch || code == protocol.UnknownMemberID {
@@ -45,7 +46,7 @@ func (l *clusterLink) keepHeartbeating(c *client, epoch int32, sending func(), a
 		if code != protocol.None {
 			c.lose(coordinator.KeyGroup, l.rollingGroup())
 		}
-		if answered(code, epoch) {
+		if answered(code, epoch, assigned) {
 			c.w.AfterFunc(c.w.upTo(heartbeatPause), func() { l.keepHeartbeating(c, epoch, sending, answered) })
 		}
 	})
@@ -69,7 +70,7 @@ func (l *clusterLink) startOldMember() {
 				return
 			}
 			sending := func() { l.rolling.session.send(c, l.rollingGroup()) }
-			l.keepHeartbeating(c, 0, sending, func(code protocol.ErrorCode, epoch int32) bool {
+			l.keepHeartbeating(c, 0, sending, func(code protocol.ErrorCode, epoch int32, _ bool) bool {
 				l.rolling.interrupted = l.rolling.interrupted || l.quiet || (wasMember && epoch == 0)
 				if code == protocol.None {
 					l.rolling.session.renew(l.source, l.rollingGroup(), false)
@@ -92,8 +93,8 @@ func (l *clusterLink) startNewMember() {
 		w.AfterFunc(pollPause, l.startNewMember)
 		return
 	}
-	l.keepHeartbeating(w.newAdmin().client, 0, func() {}, func(code protocol.ErrorCode, _ int32) bool {
-		l.rolling.joined = code == protocol.None
+	l.keepHeartbeating(w.newAdmin().client, 0, func() {}, func(_ protocol.ErrorCode, _ int32, assigned bool) bool {
+		l.rolling.joined = assigned
 		// A link that does not forward serves a second site, which admits members when it cannot ask the source.
 		mustWait := l.settings.Forward != nil && l.stateOf(topicName) == operations.Mirroring && l.oldMemberStays()
 		if l.rolling.joined && mustWait {

@@ -373,9 +373,20 @@ func expectOffsets(t *testing.T, offsets <-chan int64, want ...int64) {
 	}
 }
 
+// unknownAssignor is an assignor whose assignments the broker must not change.
+type unknownAssignor struct{ kgo.GroupBalancer }
+
+func (unknownAssignor) ProtocolName() string { return "unknown" }
+
 func TestGroupFollows(t *testing.T) {
 	t.Parallel()
-	for name, options := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}, "failover": nil} {
+	for name, options := range map[string][]kgo.Opt{
+		"classic":  nil,
+		"consumer": {kgo.ServerSideBalancer()},
+		"refused":  {kgo.Balancers(unknownAssignor{kgo.RangeBalancer()})},
+		"failover": nil,
+		"excluded": nil,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			source, address, stop := linkSource(t)
@@ -392,7 +403,7 @@ func TestGroupFollows(t *testing.T) {
 			u.run(exitOK, words("link create prod --topics orders --source "+address)...)
 			_, readHere := member(t, target, options...)
 			admin := clientOf(t, target)
-			testkit.Slow.Eventually(t, "a refused join", func() error { // the group has no offset yet
+			testkit.Slow.Eventually(t, "a member that waits", func() error { // the group has no offset yet
 				why, err := client.WhyMembersWait(t.Context(), admin, "billing")
 				if why == "" {
 					return fmt.Errorf("no member waits: %w", err)
@@ -401,9 +412,20 @@ func TestGroupFollows(t *testing.T) {
 			})
 			commit()
 			u.awaitOutput("members wait for link prod: it still has members at the source", words("group describe billing")...)
+			u.awaitOutput("COMMITTED", words("group describe billing")...)
+			if name == "refused" {
+				u.contains(exitOK, "group describe billing", "members 0")
+			} else {
+				u.awaitOutput("members      1", words("group describe billing")...)
+			}
 			u.prints("a\n", words("consume orders --group trial -n 1")...)
 
 			source.run(exitOK, words("produce orders -v d")...)
+			if name == "excluded" {
+				u.run(exitOK, words("link alter prod --exclude-groups billing")...)
+				expectOffsets(t, readHere, 3)
+				return
+			}
 			if name == "failover" {
 				u.awaitMirrored(4)
 				stop()
@@ -417,7 +439,7 @@ func TestGroupFollows(t *testing.T) {
 			old.Close()
 			source.run(exitOK, words("produce orders -v e")...)
 			expectOffsets(t, readHere, 4)
-			u.contains(exitOK, "group describe billing", "type "+name, "members 1")
+			u.contains(exitOK, "group describe billing", "type "+strings.Replace(name, "refused", "classic", 1), "members 1")
 		})
 	}
 }

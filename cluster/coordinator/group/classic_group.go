@@ -53,9 +53,13 @@ type classicGroup struct {
 	// stored is set if the log may contain a group record. unstored is set if that record is
 	// outdated and must be written again.
 	stored, unstored bool
-	// downgraded is set if the replayed record has members but no leader. downgrade writes such a
-	// record to request a rebalance.
-	downgraded bool
+	// leaderless is set if the replayed record has members but no leader. Such a record requests a rebalance: it is
+	// written by a downgrade, and while mirrors are withheld.
+	leaderless bool
+	// admitted holds the mirrors that the next assignment may have: those that the last one was allowed, and those of the joins
+	// that a link has admitted since. withheld holds the sorted mirrors that the last assignment lacks; see link_wait.go.
+	admitted map[string]bool
+	withheld []string
 }
 
 func newClassicGroup(id string, nowMs int64) *classicGroup {
@@ -239,7 +243,7 @@ func (g *classicGroup) nextGeneration(nowMs int64) {
 		m.epoch = 0
 	}
 	if len(g.members) == 0 {
-		g.protocol = ""
+		g.protocol, g.admitted, g.withheld = "", nil, nil
 		g.readSubscriptions()
 		g.transition(stateEmpty, nowMs)
 		return

@@ -60,6 +60,9 @@ func (g *classicGroup) checkCommit(ev *coordinator.Event, s *shard, c *committer
 		return nil, protocol.RebalanceInProgress
 	}
 	s.extendSession(ev, g, g.members[c.memberID])
+	if len(g.withheld) > 0 {
+		return s.refuseWithheld(nil, g.withholds, protocol.RebalanceInProgress), protocol.None
+	}
 	return nil, protocol.None
 }
 
@@ -77,9 +80,10 @@ func (g *classicGroup) loaded(ev *coordinator.Event, s *shard) {
 		s.extendSession(ev, g, m)
 	}
 	switch {
-	case g.downgraded:
-		g.downgraded = false
-		s.prepareRebalance(ev, g, "the last member that used the consumer protocol has left")
+	case g.leaderless:
+		g.leaderless = false
+		s.reviewMirrors(g)
+		s.prepareRebalance(ev, g, "the group was downgraded, or waits for a cluster link")
 	case len(g.members) > s.cfg.MaxSize:
 		s.prepareRebalance(ev, g, "the loaded group is larger than group.max.size")
 	}

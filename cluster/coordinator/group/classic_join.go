@@ -72,6 +72,7 @@ func (s *shard) joinGroup(ev *coordinator.Event, r joinRequest) {
 	} else {
 		s.joinKnown(ev, g, r)
 	}
+	s.noteAdmitted(g, r)
 }
 
 // joinOtherGroupType handles a JoinGroup for a group of another type. It deletes an empty consumer or streams

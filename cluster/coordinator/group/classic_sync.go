@@ -62,9 +62,10 @@ func checkSync(g *classicGroup, req *kmsg.SyncGroupRequest) protocol.ErrorCode {
 // assign persists the leader's assignment, sends it to the members, and makes the group Stable.
 // Members that the leader omitted get an empty assignment.
 func (s *shard) assign(ev *coordinator.Event, g *classicGroup, list []kmsg.SyncGroupRequestGroupAssignment) {
+	s.reviewMirrors(g)
 	byMember := make(map[string][]byte, len(list))
 	for i := range list {
-		byMember[list[i].MemberID] = list[i].MemberAssignment
+		byMember[list[i].MemberID] = g.withoutWithheld(list[i].MemberAssignment)
 	}
 	assignment := func(m *member) []byte { return byMember[m.id] }
 	if err := s.writeGroup(ev, g, assignment); err != nil {
@@ -77,6 +78,7 @@ func (s *shard) assign(ev *coordinator.Event, g *classicGroup, list []kmsg.SyncG
 	s.propagate(ev, g, protocol.None, func(m *member) []byte { return bytes.Clone(assignment(m)) })
 	g.transition(stateStable, ev.NowMs())
 	s.metrics.RebalancesCompleted.Add(1)
+	s.awaitWithheld(ev, g)
 }
 
 // propagate sets every member's assignment and responds to the parked SyncGroup requests. It

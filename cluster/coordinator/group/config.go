@@ -105,6 +105,9 @@ type Config struct {
 	Topics Topics
 	// Mirroring says when a topic is or was a mirror. By default none is.
 	Mirroring func(topic string) Mirroring
+	// Admit asks whether a group may begin to read the mirrors among some topics. It calls done once, with nil if so, possibly
+	// before it returns. Required with Mirroring.
+	Admit func(group string, topics []string, done func(*protocol.Error))
 	// AddToTxn asks the transaction coordinator, on any broker, to add a partition to a transaction or
 	// to verify it. It calls done once, possibly before it returns. If nil, transactional offset
 	// commits fail.

@@ -63,7 +63,8 @@ func (s *shard) joinClassicMember(ev *coordinator.Event, g *consumerGroup, r joi
 	if err := s.assignConsumers(ev, g); err != nil {
 		return nil, err
 	}
-	if err := s.reconcile(ev, g, m, &said.owned, resubscribed, false); err != nil {
+	s.hold(ev, g, m, r.client.Held)
+	if err := s.reconcile(ev, g, m, &said.owned, resubscribed, m.held()); err != nil {
 		return nil, err
 	}
 	s.awaitClassic(ev, g, m, "the member failed to sync within its rebalance timeout")
@@ -183,7 +184,8 @@ func (s *shard) heartbeatConsumer(ev *coordinator.Event, g *consumerGroup, req *
 	if err := s.assignClassicOnly(ev, g); err != nil {
 		s.log.Warn("cannot store the target assignment: will retry at the next heartbeat", "group", g.id, "err", err)
 	}
-	if m.epoch < g.assignmentEpoch || m.state == memberUnrevoked || m.state == memberUnreleased && !g.awaitsOthers(m) {
+	released := m.state == memberUnreleased && !g.awaitsOthers(m) && !s.lacksOnlyWithheld(g, m)
+	if m.epoch < g.assignmentEpoch || m.state == memberUnrevoked || released {
 		s.awaitRejoin(ev, g, m)
 		return protocol.RebalanceInProgress
 	}

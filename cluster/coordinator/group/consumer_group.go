@@ -46,6 +46,7 @@ type consumerMember struct {
 	revoking []heldPartition // partitions pending revocation
 
 	classicTimer coordinator.Handle // runs while a classic member's JoinGroup or SyncGroup is due
+	wait         *linkWait          // set while it waits for a cluster link; not stored
 }
 
 // consumerMetadata is the member metadata that is specific to consumer groups.
@@ -248,7 +249,21 @@ func (g *consumerGroup) unusedSince(topic string, commitMs int64) (int64, bool) 
 }
 
 // checkCommit implements group.
-func (g *consumerGroup) checkCommit(_ *coordinator.Event, _ *shard, c *committer) (commitCheck, protocol.ErrorCode) {
+func (g *consumerGroup) checkCommit(_ *coordinator.Event, s *shard, c *committer) (commitCheck, protocol.ErrorCode) {
+	check, code := g.checkCommitEpoch(c)
+	m := g.members[c.memberID]
+	if m == nil || !m.held() {
+		return check, code
+	}
+	refusal := protocol.StaleMemberEpoch
+	if m.classic != nil {
+		refusal = protocol.RebalanceInProgress
+	}
+	return s.refuseWithheld(check, func(topic string) bool { return s.isUnreadMirror(g, topic) }, refusal), code
+}
+
+// checkCommitEpoch validates the member and the epoch of a commit.
+func (g *consumerGroup) checkCommitEpoch(c *committer) (commitCheck, protocol.ErrorCode) {
 	find := func(m *consumerMember, topic [16]byte, partition int32) (int32, bool) {
 		p := assign.Partition{Topic: topic, Index: partition}
 		for _, list := range [][]heldPartition{m.assigned, m.revoking} {

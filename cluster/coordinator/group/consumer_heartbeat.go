@@ -41,8 +41,9 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	if err := s.assignConsumers(ev, g); err != nil {
 		return nil, err
 	}
+	s.hold(ev, g, m, client.Held)
 	before, owned := m.assigned, ownedPartitions(req.Topics)
-	if err := s.reconcile(ev, g, m, owned, resubscribed, client.Held || foundMirror); err != nil {
+	if err := s.reconcile(ev, g, m, owned, resubscribed, m.held() || foundMirror); err != nil {
 		return nil, err
 	}
 

@@ -17,7 +17,7 @@ type Client struct {
 	// MaySee and MayCreate check the client's ACLs for a topic; nil allows every topic. They may be
 	// called from any goroutine.
 	MaySee, MayCreate func(topic string) bool
-	// Held means that a member of a consumer group waits for a cluster link. Its heartbeat is served, but gives it no new mirror.
+	// Held means that the member waits for a cluster link. Its join or heartbeat is served, but gives the group no new mirror.
 	Held bool
 }
 
@@ -70,6 +70,13 @@ func New(cfg Config) (*Coordinator, error) {
 func (c *Coordinator) newState(partition int32) coordinator.State {
 	s := newShard(partition, &c.cfg, &c.metrics)
 	s.reviewKept = c.reviewKept
+	s.resume = func(fn func(*coordinator.Event)) {
+		c.resume(partition, func(ev *coordinator.Event, current *shard) {
+			if current == s {
+				fn(ev)
+			}
+		}, ignoreRefusal)
+	}
 	return s
 }
 

@@ -40,6 +40,8 @@
 // A group of consumers can migrate online between the classic and consumer protocols.
 // consumer_migration.go converts the group, and consumer_classic.go serves its classic members.
 //
+// The members of a classic or consumer group get no partition of a mirror while they wait for its cluster link (link_wait.go).
+//
 // The members, epochs and assignments of a modern group are all persisted. A request changes them
 // only through Event.Write, which replays the records it writes, so after a failover the group is
 // exactly as its members know it.

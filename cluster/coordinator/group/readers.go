@@ -41,9 +41,11 @@ func (c *Coordinator) MayGetMirror(id string, done func(bool)) {
 	}, func(protocol.ErrorCode) { done(true) })
 }
 
+func (s *shard) isMirror(name string) bool { return s.cfg.Mirroring(name).UntilMs == math.MaxInt64 }
+
 func (s *shard) isUnreadMirror(g group, name string) bool {
 	topic, _ := s.cfg.Topics.TopicByName(name)
-	return s.cfg.Mirroring(name).UntilMs == math.MaxInt64 && !s.reads(g, topic)
+	return s.isMirror(name) && !s.reads(g, topic)
 }
 
 func (s *shard) mayGetMirror(g group) bool {

@@ -109,6 +109,9 @@ func groupRecord(g *classicGroup, assign func(*member) []byte) coordinator.Recor
 		CurrentStateTimestamp: g.stateSinceMs,
 		Members:               make([]kmsg.GroupMetadataValueMember, 0, len(g.members)),
 	}
+	if len(g.withheld) > 0 { // the next coordinator does not know of the wait, so it must have the members join again
+		value.Leader = nil
+	}
 	for _, m := range g.order {
 		if err := coordinator.CheckStrings(m.id, deref(m.instanceID), m.clientID, m.clientHost); err != nil {
 			return coordinator.Record{Err: err}

@@ -28,7 +28,7 @@ import (
 // request's first argument names it in the output. All groups live on the one
 // partition of the topic.
 //
-//	join a group=g client=c [member= instance= proto=(range:meta) type= session= rebalance= v=]
+//	join a group=g client=c [member= instance= proto=(range:meta) type= session= rebalance= held v=]
 //	sync a group=g member= gen= [assign=(member:bytes) type= proto= v=]
 //	heartbeat a group=g member= gen= [instance=] ; heartbeats 3h (the same, for a while)
 //	leave a group=g members=(id,/instance,id/instance) [v=]
@@ -46,6 +46,7 @@ import (
 //	restart (checks that replay rebuilds what was there) · unload · dump
 //	txn producer=1 group=g topics=(t-0:5) ; marker producer=1 commit|abort
 //	delete-topic t ; create-topic t [n] ; add-partitions t count=6 [unseen]
+//	config x mirror=(t) ; link admits|refuses (its answer from now on; it refuses at first) ; holds a ; promote t
 //	log-start t-0 offset=5 ; progress g (what the metrics see)
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
@@ -68,6 +69,8 @@ type script struct {
 	epoch          int32
 	txnCoordinator txnCoordinator
 	logStarts      map[assign.Partition]int64
+	mirrors        map[string]group.Mirroring
+	linkAdmits     bool
 
 	mu  sync.Mutex
 	out strings.Builder
@@ -163,6 +166,12 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 			d = 0
 		}
 		s.time.Advance(d)
+	case "link":
+		s.linkAdmits = a.name() == "admits"
+	case "holds":
+		s.printf("%v", s.coordinator.Holds("g", a.name()))
+	case "promote":
+		delete(s.mirrors, a.name())
 	case "hold":
 		s.storage.Hold()
 	case "release":
@@ -229,9 +238,23 @@ func (s *script) configure(a args) {
 	}
 	keeps := a.d.HasArg("keep")
 	s.cfg.KeepsUsableOffsets = func() bool { return keeps }
-	mirrors := map[string]group.Mirroring{a.str("mirror", ""): {UntilMs: math.MaxInt64}}
-	s.cfg.Mirroring = func(topic string) group.Mirroring { return mirrors[topic] }
+	s.mirrors = map[string]group.Mirroring{}
+	for _, topic := range a.list("mirror", "") {
+		s.mirrors[topic] = group.Mirroring{UntilMs: math.MaxInt64}
+	}
+	s.cfg.Mirroring = func(topic string) group.Mirroring { return s.mirrors[topic] }
+	s.cfg.Admit = s.admit
 	s.start()
+}
+
+// admit is the cluster link.
+func (s *script) admit(id string, topics []string, done func(*protocol.Error)) {
+	s.printf("the link is asked about %s and %v", id, topics)
+	if s.linkAdmits {
+		done(nil)
+	} else {
+		done(&protocol.Error{Code: protocol.CoordinatorLoadInProgress})
+	}
 }
 
 // addPartitions lets a topic grow. As on a broker, the coordinator hears of that before requests see it.
@@ -276,7 +299,7 @@ func (s *script) join(a args) {
 		name, meta, _ := strings.Cut(p, ":")
 		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: metadata(meta)})
 	}
-	client := group.Client{ID: a.str("client", "c"), Host: "/10.0.0.1"}
+	client := group.Client{ID: a.str("client", "c"), Host: "/10.0.0.1", Held: a.d.HasArg("held")}
 	s.coordinator.JoinGroup(client, req, func(r *kmsg.JoinGroupResponse) {
 		var b strings.Builder
 		fmt.Fprintf(&b, "%s: %v", a.name(), protocol.ErrorCode(r.ErrorCode))

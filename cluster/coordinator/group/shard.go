@@ -32,6 +32,8 @@ type shard struct {
 	unstarted map[string]map[string]int32
 	// reviewKept is Coordinator.reviewKept.
 	reviewKept func(*keptOffsets)
+	// resume runs a function as an event of this shard, unless that has been unloaded. No shard may be locked.
+	resume func(func(*coordinator.Event))
 	// verifications holds the producers with in-flight requests to their transaction coordinator, by
 	// producer id.
 	verifications map[int64]*pendingVerification
@@ -152,7 +154,7 @@ func (s *shard) replayGroup(r coordinator.ReplayedRecord) error {
 	}
 	g.protocolType = value.ProtocolType
 	if len(g.members) > 0 {
-		g.state, g.downgraded = stateStable, value.Leader == nil
+		g.state, g.leaderless = stateStable, value.Leader == nil
 	}
 	g.readSubscriptions()
 	s.setGroup(key.Group, g)
