@@ -34,7 +34,12 @@ func (q *produceQuota) admit(of *forwardRequest, bytes int, now time.Time) bool 
 	return true
 }
 
-func (q *produceQuota) release(bytes int) { q.inFlight -= bytes }
+func (q *produceQuota) release(bytes int) {
+	q.inFlight -= bytes
+	if q.inFlight == 0 {
+		q.last = nil // it refers to its records
+	}
+}
 
 // responded notes the throttle time of the response to a request with so many bytes.
 func (q *produceQuota) responded(bytes int, throttle time.Duration, now time.Time) {

@@ -1,7 +1,6 @@
 package link
 
 import (
-	"slices"
 	"testing"
 	"time"
 )
@@ -15,7 +14,10 @@ type kafkaQuota struct {
 const batchBytes = 16 << 10
 
 func (k *kafkaQuota) take(now time.Time) time.Duration {
-	k.at = append(slices.DeleteFunc(k.at, func(at time.Time) bool { return now.Sub(at) >= 11*time.Second }), now)
+	k.at = append(k.at, now)
+	for now.Sub(k.at[0]) >= 11*time.Second {
+		k.at = k.at[1:]
+	}
 	return max(0, time.Duration(len(k.at)*batchBytes)*time.Second/time.Duration(k.rate)-max(now.Sub(k.at[0]), 10*time.Second))
 }
 
