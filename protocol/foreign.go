@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// foreignShapes lists the responses that a node accepts from another cluster, in the notation of shapes. Only Produce
-// changes that cluster; Metadata could create topics before version 4.
+// foreignShapes lists the responses that a node accepts from another cluster, in the notation of shapes. Only Produce, OffsetCommit and
+// FindCoordinator, which may create the offsets topic, change that cluster. Metadata could create topics before version 4.
 var foreignShapes = [...]shape{
 	{0, 5, 11, 9, `[{s [{i h l l l [{i s}]@8+ s@8+ #0{i i}}]}] i #0[{i s i s}]`}, // Produce
 
@@ -14,7 +14,9 @@ var foreignShapes = [...]shape{
 
 	{2, 2, 7, 6, `i [{s [{i h l l i@4+}]}]`},                                                     // ListOffsets
 	{3, 4, 12, 9, `i [{i s i s}] s i [{h s u@10+ b [{h i i i@7+ [i] [i] [i]@5+}] i@8+}] i@8-10`}, // Metadata
+	{8, 3, 9, 8, `i [{s [{i h}]}]`},                                                              // OffsetCommit
 	{9, 3, 7, 6, `i [{s [{i l i@5+ s h}]}] h`},                                                   // OffsetFetch
+	{10, 1, 3, 3, `i h s i s i`},                                                                 // FindCoordinator
 	{15, 1, 5, 5, `i [{h s s s s [{s s@4+ s s y y}] i@3+}]`},                                     // DescribeGroups
 	{16, 1, 5, 3, `i h [{s s s@4+ s@5+}]`},                                                       // ListGroups
 	{17, 1, 1, noFlex, `h [s]`},                                                                  // SaslHandshake
@@ -24,6 +26,7 @@ var foreignShapes = [...]shape{
 	{36, 0, 2, 2, `h s y l@1+`},                                                                  // SaslAuthenticate
 	{65, 0, 0, 0, `i [{h s s i l l h [{s [i]}]}]`},                                               // DescribeTransactions
 	{66, 0, 0, 0, `i h [s] [{s l s}]`},                                                           // ListTransactions
+	{90, 0, 1, 0, `i [{s [{s u [{i l i l@1+ h s}]}] h s}]`},                                      // DescribeShareGroupOffsets
 	{KeyDescribeLinks, 0, 0, 0, `h s y`},
 }
 

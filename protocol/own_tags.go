@@ -101,6 +101,9 @@ const (
 	TagAbsence = 10_095
 	// TagAccounted, in the stored value of an offset, is an int32: how many of the topic's partitions are not new to the group.
 	TagAccounted = 10_096
+	// TagSourceOffset, in the stored value of an offset in a mirror that forwards, is two int64 and a boolean: the offset that the link has
+	// last seen at its source, the one that it has last offered there, and whether both clusters have ever had the same.
+	TagSourceOffset = 10_097
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

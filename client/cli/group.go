@@ -235,7 +235,11 @@ func (cc *clusterClient) describeGroup(ctx context.Context, name string) (groupD
 	case errors.Is(d.Err, kerr.GroupIDNotFound) && (d.ErrMessage == "" || strings.Contains(d.ErrMessage, "not found")), d.Err == nil && d.State == "Dead":
 		return g, client.Failf(client.ExitNotFound, "there is no group %s; kserver group list lists all groups", name)
 	case errors.Is(d.Err, kerr.GroupIDNotFound):
-		return g, client.Failf(client.ExitFailed, "group %s has a type that this command cannot describe, such as a share group; kserver group list shows its type", name)
+		text := "group " + name + " has a type that this command cannot describe, such as a share group; kserver group list shows its type"
+		if why, _ := client.WhyMembersWait(ctx, cc.cl, name); why != "" { // it is only an addition
+			text += "; its " + why
+		}
+		return g, client.Failf(client.ExitFailed, "%s", text)
 	case d.Err != nil:
 		return g, client.ResponseError("group "+name, d.Err, d.ErrMessage)
 	}

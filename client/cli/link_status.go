@@ -87,6 +87,9 @@ func linkSummary(l operations.LinkStatus) string {
 		line("last contact", knownTime(l.ContactMs, " ago"))
 		line("group offsets", groupOffsetsAge(l.Groups, l.OffsetsMs))
 	}
+	if back := l.Returned; back != nil {
+		line("offsets at source", groupOffsetsAge(back.Groups, back.OffsetsMs))
+	}
 	line("problem", l.Problems...)
 	overtaken := 0
 	for _, m := range l.Mirrors {

@@ -22,7 +22,7 @@ import (
 //	                             with "plain", the batch has no producer id
 //	exposed end=N                what a failover would say about a mirror with that high watermark
 //	hold until=S                 a promotion's request
-//	join                         a new member, with a line of groupState's fields for each case
+//	join                         a new member, with a line of the fields of applicant and groupState for each case
 //
 // Each command also takes now=S, in seconds.
 func TestForwardingScripts(t *testing.T) {
@@ -85,11 +85,21 @@ func (s *forwardingScript) run(t *testing.T, d *datadriven.TestData) string {
 func scriptJoins(cases string) (text string) {
 	for line := range strings.SplitSeq(cases, "\n") {
 		has := func(word string) bool { return strings.Contains(line, word) }
-		g := groupState{
-			hasCopy: has("has-copy"), seen: has("seen"), forwards: has("forwards"), asking: has("asking"),
-			answered: !has("unknown") && !has("asking"), atSource: has("at-source"), active: has("active"), copied: has("copied"),
+		a := applicant{
+			topics: map[string]bool{"wanted": true}, lacksOwn: !has("own-offsets"),
+			moved: has("moved"), hasCopy: has("has-copy"), seen: has("seen"), forwards: has("forwards"),
 		}
-		text += line + ": " + cmp.Or(g.wait(), "joins") + "\n"
+		g := groupState{
+			asking: has("asking"), answered: !has("unknown") && !has("asking"), atSource: has("at-source"), active: has("active"),
+			topics: []string{"wanted"},
+		}
+		if has("other-topic") {
+			g.topics = []string{"other"}
+		}
+		if !has("copied") {
+			g.outdated = g.topics
+		}
+		text += line + ": " + cmp.Or(a.wait(g), "joins") + "\n"
 	}
 	return text
 }

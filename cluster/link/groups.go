@@ -80,16 +80,25 @@ func (l *link) readOffsets(t *serial.Task, mirrors []*mirror, stable bool, only 
 		return only != nil && !wanted
 	})
 	if len(mirrors) == 0 { // no offset is needed, and a sample finds the missing permissions in time
-		listed = listed[:min(len(listed), 4*groupsAtOnce)]
+		listed = listed[:min(len(listed), groupSample)]
+	}
+	var ends offsets // see source_shares.go
+	if len(mirrors) > 0 && slices.ContainsFunc(listed, func(g *sourceGroup) bool { return g.share }) {
+		if ends, err = l.source.ends(t, mirrors); err != nil {
+			return nil, err
+		}
 	}
 	total := 0
 	err = serial.Each(t, groupsAtOnce, listed, func(t *serial.Task, g *sourceGroup) error {
-		if g.share || s.down[g.broker] != nil {
+		if s.down[g.broker] != nil {
 			return nil
 		}
 		bytes, err := l.source.readOffsets(t, g, s.mirrors, stable)
 		if err != nil {
 			s.down[g.broker] = err
+		}
+		if g.share {
+			g.passFinished(ends)
 		}
 		if total += bytes; total > maxGroupBytes {
 			return errManyGroups
@@ -108,9 +117,10 @@ func (l *link) readOffsets(t *serial.Task, mirrors []*mirror, stable bool, only 
 		}
 	}
 	for _, g := range distinct(listed) {
+		if g.untold {
+			s.notice("", g.name, "the source cannot tell its start offsets"+startsAtEarliest)
+		}
 		switch {
-		case g.share:
-			s.notice("", g.name, "a share group starts here at the earliest record, unless you set its offsets or share.auto.offset.reset")
 		case g.fault != nil:
 			s.fault("", g.name, g.fault)
 		case len(g.offsets) > 0:
@@ -174,8 +184,12 @@ func (l *link) sendOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bo
 			s.conflict(g.name, "it has not read the records before --start-time: let it, or leave it out with --exclude-groups")
 		}
 		broker := topic.Partitions[protocol.CoordinatorPartition(g.name, int32(len(topic.Partitions)))].Leader
-		for _, run := range chunks(v.within(mirrors, s.ends, g.offsets), chunkBytes, offsetBytes) {
-			c := &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly, IfAbsent: s.rewound}
+		if b, ok := l.m.image().Broker(broker); g.share && ok && b.Release() == "" {
+			s.notice("", g.name, "its coordinator here runs an older release"+startsAtEarliest)
+			continue
+		}
+		for _, run := range chunks(v.within(mirrors, s.ends, g.withProgress(s.ends)), chunkBytes, offsetBytes) {
+			c := &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly, IfAbsent: s.rewound, Share: g.share}
 			byBroker[broker] = append(byBroker[broker], c)
 		}
 	}
@@ -228,6 +242,8 @@ func (v *view) within(mirrors map[string]*mirror, ends offsets, all []group.Copi
 	return kept
 }
 
+const returnedLately = "it has just committed at the source again: try again"
+
 func (s *snapshot) note(name string, result group.Copied) {
 	const advice = ": delete the group here, or keep them with --exclude-groups"
 	switch {
@@ -237,6 +253,8 @@ func (s *snapshot) note(name string, result group.Copied) {
 		s.fault("", name, errors.New("its copy here seems to be newer: try again, and check the brokers' clocks if that lasts"))
 	case result.Code != protocol.None:
 		s.fault("", name, fmt.Errorf("its coordinator here responds with %s", result.Code))
+	case result.Returned:
+		s.conflict(name, returnedLately)
 	case result.Ahead:
 		s.conflict(name, "it would skip records, because it has later offsets of its own on this cluster"+advice)
 	case result.Behind:
@@ -248,5 +266,18 @@ func (s *snapshot) note(name string, result group.Copied) {
 
 // storeOffsets is a broker's part of copyOffsets.
 func (m *Manager) storeOffsets(t *serial.Task, copies []*group.Copy) []group.Copied {
+	for _, c := range copies {
+		c.Forwards = m.forwardsTopic
+	}
 	return askCoordinators(t, m, copies, m.cfg.Groups.CopyOffsets, func(c group.Copied) protocol.ErrorCode { return c.Code })
+}
+
+// forwardsTopic reports whether a topic is a mirror that forwards. Any goroutine may call it.
+func (m *Manager) forwardsTopic(name string) bool {
+	topic, exists := m.image().Topic(name)
+	if !exists {
+		return false
+	}
+	known := m.mirror(topic.ID)
+	return known != nil && known.forwards
 }

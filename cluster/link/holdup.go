@@ -101,6 +101,9 @@ func holdupAt(key operations.Partition, own *progress, ends offsets) *holdup {
 func (s *snapshot) rewind(v *view) *snapshot {
 	rewound := &snapshot{readMs: s.readMs, mirrors: s.mirrors, ends: s.ends, rewound: true}
 	for _, g := range s.groups {
+		if g.share { // it begins there anyway
+			continue
+		}
 		starts := &sourceGroup{name: g.name}
 		for _, o := range g.offsets {
 			if m := s.mirrors[o.Topic]; m != nil && int(o.Partition) < len(m.Partitions) {

@@ -42,34 +42,35 @@ func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
 // maxLoadTicks bounds the wait for coordinators that are loading. The link itself may just have created __consumer_offsets.
 const maxLoadTicks = 50
 
-// copiedGroups is a broker's part of noteLeftovers.
-func (m *Manager) copiedGroups(t *serial.Task, topics []string) (all []group.Reading, _ error) {
+// groupLister is group.Coordinator.Copies or MovedGroups.
+type groupLister func(partition int32, topics []string, done func([]group.Reading, protocol.ErrorCode))
+
+// readings calls list for each of this broker's group coordinators. After an error, it returns what the others have found.
+func (m *Manager) readings(t *serial.Task, list groupLister, topics []string) (all []group.Reading, err error) {
+	ask := func(partition int32) protocol.ErrorCode {
+		return serial.Await(t, func(done func(protocol.ErrorCode)) {
+			list(partition, topics, func(groups []group.Reading, code protocol.ErrorCode) {
+				all = append(all, groups...)
+				done(code)
+			})
+		})
+	}
 	topic, exists := m.image().Topic(protocol.ConsumerOffsetsTopic)
 	waits := 0
 	for i := 0; exists && i < len(topic.Partitions); i++ {
 		if topic.Partitions[i].Leader != m.cfg.NodeID {
 			continue
 		}
-		code := m.addCopies(t, int32(i), topics, &all)
+		code := ask(int32(i))
 		for ; code == protocol.CoordinatorLoadInProgress && waits < maxLoadTicks; waits++ {
 			t.Sleep(tick)
-			code = m.addCopies(t, int32(i), topics, &all)
+			code = ask(int32(i))
 		}
 		if code != protocol.None {
-			return nil, fmt.Errorf("a group coordinator of this cluster responds with %s", code)
+			err = fmt.Errorf("a group coordinator of this cluster responds with %s", code)
 		}
 	}
-	return all, nil
-}
-
-// addCopies adds the groups of one coordinator that have copied offsets in the topics.
-func (m *Manager) addCopies(t *serial.Task, partition int32, topics []string, to *[]group.Reading) protocol.ErrorCode {
-	return serial.Await(t, func(done func(protocol.ErrorCode)) {
-		m.cfg.Groups.Copies(partition, topics, func(groups []group.Reading, code protocol.ErrorCode) {
-			*to = append(*to, groups...)
-			done(code)
-		})
-	})
+	return all, err
 }
 
 // reportAbsences tells the group coordinators which leftovers of a snapshot the source lacks, so that these expire in time.

@@ -46,6 +46,7 @@ type link struct {
 	// forwardBytes is the memory of the batches that wait for a hold or for the source.
 	forwardBytes int
 	joins        joins
+	returns      returns
 	sync         syncState // of the coordinator
 	// described is when syncTopics has last compared the settings of all mirrors. Zero makes that due.
 	described time.Time
@@ -111,6 +112,7 @@ func (l *link) start() {
 	l.tasks.Go(l.keepRouting)
 	l.tasks.Go(l.keepSupervising)
 	l.tasks.Go(l.keepSyncing)
+	l.tasks.Go(l.keepReturning)
 }
 
 func (l *link) stop() {

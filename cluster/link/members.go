@@ -77,45 +77,74 @@ func (m *Manager) check(done func(*protocol.Error), admit func(*serial.Task) *pr
 }
 
 func (m *Manager) admit(t *serial.Task, name string, topics []string) *protocol.Error {
-	links := slices.DeleteFunc(slices.Clone(*m.links.Load()), func(l *link) bool {
-		reads := l.copiesAny(topics) || (len(topics) == 0 && slices.ContainsFunc(l.mirrors, (*mirror).copies))
-		return !reads || !l.selects.group(name)
-	})
-	if len(links) == 0 {
-		return nil
-	}
-	here := serial.Await(t, func(done func(group.Presence)) { m.cfg.Groups.Presence(name, done) })
-	if here.Code != protocol.None {
-		return &protocol.Error{Code: here.Code}
-	}
-	for _, l := range links {
-		if l.copiesAny(here.Own) { // it has moved
+	for _, l := range *m.links.Load() {
+		wanted := l.mirrorsAmong(topics)
+		if len(wanted) == 0 || !l.selects.group(name) {
 			continue
 		}
-		if why := l.whyWait(t, name, l.copiesAny(here.Copied)); why != "" {
+		here := serial.Await(t, func(done func(group.Presence)) { m.cfg.Groups.Presence(name, wanted, done) })
+		if here.Code != protocol.None {
+			return &protocol.Error{Code: here.Code}
+		}
+		if why := l.whyWait(t, name, l.newApplicant(wanted, here)); why != "" {
 			return protocol.Errorf(protocol.CoordinatorLoadInProgress, "The group waits for a cluster link: %s.", why)
 		}
 	}
 	return nil
 }
 
-func (l *link) copiesAny(topics []string) bool {
-	return slices.ContainsFunc(topics, func(name string) bool {
-		i, found := slices.BinarySearchFunc(l.mirrors, name, func(m *mirror, name string) int { return strings.Compare(m.Name, name) })
-		return found && l.mirrors[i].copies()
-	})
+// mirrorsAmong returns the sorted names of the topics that are being copied. No topics stand for all.
+func (l *link) mirrorsAmong(topics []string) (names []string) {
+	if len(topics) == 0 {
+		for _, m := range l.mirrorsIn(operations.Mirroring) {
+			names = append(names, m.Name)
+		}
+		return names
+	}
+	return slices.DeleteFunc(slices.Sorted(slices.Values(topics)), func(name string) bool { return l.copying(name) == nil })
 }
 
-// whyWait asks the source about a group, and returns groupState.wait.
-func (l *link) whyWait(t *serial.Task, name string, hasCopy bool) string {
+// copying returns nil unless the link is copying the topic.
+func (l *link) copying(topic string) *mirror {
+	i, found := slices.BinarySearchFunc(l.mirrors, topic, func(m *mirror, name string) int { return strings.Compare(m.Name, name) })
+	if !found || !l.mirrors[i].copies() {
+		return nil
+	}
+	return l.mirrors[i]
+}
+
+// newApplicant describes a group whose member may read the wanted mirrors.
+func (l *link) newApplicant(wanted []string, here group.Presence) applicant {
+	isMirror := func(name string) bool { return l.copying(name) != nil }
+	a := applicant{
+		topics: map[string]bool{}, forwards: len(l.Settings.Forward) > 0,
+		moved: slices.ContainsFunc(here.Own, isMirror), hasCopy: slices.ContainsFunc(here.Copied, isMirror),
+	}
+	for _, name := range wanted {
+		m := l.copying(name)
+		_, read := slices.BinarySearch(here.Read, name)
+		_, own := slices.BinarySearch(here.Own, name)
+		// Only the source of a mirror that forwards can have a later offset than the group's own.
+		if m != nil && !read && (!own || m.forwards) {
+			a.topics[name], a.lacksOwn = true, a.lacksOwn || !own
+		}
+	}
+	return a
+}
+
+// whyWait asks the source about a group, and returns applicant.wait.
+func (l *link) whyWait(t *serial.Task, name string, a applicant) string {
+	if len(a.topics) == 0 {
+		return ""
+	}
 	g := cmp.Or(l.joins.groups[name], &joiningGroup{})
 	l.joins.groups[name], g.triedAt = g, l.m.now()
 	state := serial.Within(t, joinTimeout, groupState{asking: true}, func(done func(groupState)) { l.askAbout(name, done) })
 	if state.asking && l.m.now().Sub(g.lastAt).Abs() <= answerLifetime {
 		state = g.last
 	}
-	state.hasCopy, state.seen, state.forwards = hasCopy, g.seen, len(l.Settings.Forward) > 0
-	g.why = state.wait()
+	a.seen = g.seen
+	g.why = a.wait(state)
 	if g.why == "" {
 		delete(l.joins.groups, name)
 	}
@@ -186,21 +215,38 @@ func (l *link) followGroups(t *serial.Task, names []string) map[string]groupStat
 		return nil
 	}
 	states := map[string]groupState{}
-	for _, g := range s.beginners {
-		states[g.name] = groupState{answered: true, atSource: true, active: l.source.hasMembers(t, g), copied: true}
+	for _, g := range slices.Concat(s.beginners, s.groups) {
+		state := groupState{answered: true, atSource: true, active: l.source.hasMembers(t, g), topics: topicsOf(g.offsets)}
+		if !state.active {
+			state.outdated = l.outdatedTopics(t, s, g)
+		}
+		states[g.name] = state
 	}
-	s.groups = slices.DeleteFunc(s.groups, func(g *sourceGroup) bool {
-		states[g.name] = groupState{answered: true, atSource: true, active: l.source.hasMembers(t, g)}
-		return states[g.name].active
-	})
+	s.groups = slices.DeleteFunc(s.groups, func(g *sourceGroup) bool { return len(states[g.name].outdated) == 0 })
 	for _, name := range l.copyLastOffsets(t, s) {
-		states[name] = groupState{answered: true, atSource: true, copied: true}
+		states[name] = groupState{answered: true, atSource: true, topics: states[name].topics}
 	}
 	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return states[name].answered })
 	for name, offsets := range l.source.askEveryBroker(t, others, s.mirrors) {
-		states[name] = groupState{answered: true, atSource: len(offsets) > 0}
+		states[name] = groupState{answered: true, atSource: len(offsets) > 0, topics: topicsOf(offsets), outdated: topicsOf(offsets)}
 	}
 	return states
+}
+
+func topicsOf(offsets []group.CopiedOffset) (topics []string) {
+	for _, o := range offsets {
+		topics = append(topics, o.Topic)
+	}
+	return slices.Compact(topics)
+}
+
+// outdatedTopics returns group.Copied.Outdated. A group without any needs no copy, so it does not wait for a mirror that lags.
+func (l *link) outdatedTopics(t *serial.Task, s *snapshot, g *sourceGroup) []string {
+	trial := &group.Copy{Group: g.name, Offsets: g.offsets, ReadMs: s.readMs, ValidateOnly: true, Share: g.share}
+	if result := l.m.storeOffsets(t, []*group.Copy{trial})[0]; result.Code == protocol.None {
+		return result.Outdated
+	}
+	return topicsOf(g.offsets)
 }
 
 // copyLastOffsets returns the groups of a snapshot whose offsets it has stored here, as rule 5 allows.
@@ -230,7 +276,8 @@ func (l *link) copyLastOffsets(t *serial.Task, s *snapshot) (stored []string) {
 		return nil
 	}
 	for _, g := range s.groups {
-		if !slices.ContainsFunc(s.faults, func(r operations.Reason) bool { return r.Group == g.name }) {
+		failed := slices.ContainsFunc(s.faults, func(r operations.Reason) bool { return r.Group == g.name })
+		if !failed && !slices.Contains(s.conflicts, operations.Reason{Group: g.name, Reason: returnedLately}) {
 			stored = append(stored, g.name)
 		}
 	}

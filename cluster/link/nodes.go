@@ -51,6 +51,8 @@ type NodeResponse struct {
 	Progress []progress `json:"progress,omitzero"`
 	// Traffic has this broker's counts for the mirrors that forward, by name.
 	Traffic map[string]operations.MirrorTraffic `json:"traffic,omitzero"`
+	// Returns is about the groups that this broker coordinates.
+	Returns *returnReport `json:"returns,omitempty"`
 	// Sync is set by the coordinator.
 	Sync    *syncReport          `json:"sync,omitempty"`
 	Offsets []group.Copied       `json:"offsets,omitzero"`
@@ -73,7 +75,7 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 		return &NodeResponse{}, err
 	}
 	if len(req.Copies) > 0 {
-		groups, err := m.copiedGroups(t, req.Copies)
+		groups, err := m.readings(t, m.cfg.Groups.Copies, req.Copies)
 		return &NodeResponse{Copies: groups}, err
 	}
 	m.storeAbsences(t, req.Absences)
@@ -86,6 +88,7 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 			resp.Progress = append(resp.Progress, p.progress(now, nowMs))
 		}
 		resp.Traffic = m.traffic(l)
+		resp.Returns = l.returns.report(now)
 		if m.coordinates() {
 			resp.Sync = l.sync.report(l.m.now(), l.State == operations.LinkPaused)
 		}

@@ -124,7 +124,7 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 	}
 	v, mirrors := p.l.gather(t), p.l.stillIn(after)
 	p.checkMirrors(v, mirrors, before, after.ends, false)
-	p.checkGroups(t, before, after)
+	p.checkGroups(t, before, after, v.returns.Groups)
 	if h := p.l.findHoldup(v, before); h != nil && len(p.faults) == 0 { // a topic that stays; after has the same offsets
 		p.faults = append(p.faults, h.reason())
 	}
@@ -209,8 +209,10 @@ func (p *promotion) checkPartition(m *mirror, index int, own progress, before *s
 	return nil
 }
 
-// checkGroups objects to the groups that may still commit a higher offset at the source.
-func (p *promotion) checkGroups(t *serial.Task, before, after *snapshot) {
+// checkGroups objects to the groups that may still commit a higher offset at the source. The link itself commits there for
+// the moved groups, and copyOffsets finds any other commit of theirs.
+func (p *promotion) checkGroups(t *serial.Task, before, after *snapshot, moved []string) {
+	slices.Sort(moved)
 	earlier := map[string][]group.CopiedOffset{}
 	for _, g := range before.groups {
 		earlier[g.name] = g.offsets
@@ -219,8 +221,10 @@ func (p *promotion) checkGroups(t *serial.Task, before, after *snapshot) {
 		return o.Offset < after.ends.values[operations.Partition{Topic: o.Topic, Index: o.Partition}]
 	}
 	_ = serial.Each(t, groupsAtOnce, after.groups, func(t *serial.Task, g *sourceGroup) error {
+		_, hasMoved := slices.BinarySearch(moved, g.name)
+		committed := !hasMoved && !reflect.DeepEqual(earlier[g.name], g.offsets)
 		switch active := p.l.source.hasMembers(t, g); {
-		case !reflect.DeepEqual(earlier[g.name], g.offsets) || active && slices.ContainsFunc(g.offsets, unread):
+		case committed || (active && slices.ContainsFunc(g.offsets, unread)):
 			p.object("", g.name, "it still consumes at the source: stop its consumers, or leave it out with --exclude-groups")
 		case active:
 			p.notice("", g.name, "its consumers at the source will get no new records")

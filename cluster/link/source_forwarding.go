@@ -11,6 +11,7 @@ import (
 )
 
 // tryForwarding adds to a trial what would keep the link from forwarding, and reports whether there is any such thing.
+// It also adds the groups that could not go back, which keep nothing from moving.
 func (l *link) tryForwarding(t *serial.Task, s *survey) (refused bool, _ error) {
 	if len(l.selects.forward) == 0 {
 		return false, nil
@@ -29,7 +30,8 @@ func (l *link) tryForwarding(t *serial.Task, s *survey) (refused bool, _ error) 
 			s.fault(name, "", errors.New(deniesWrite))
 		}
 	}
-	return len(s.faults) > before, nil
+	refused = len(s.faults) > before
+	return refused, l.tryReturns(t, &s.omissions)
 }
 
 // findLoops refuses to forward to a mirror of another kserver cluster, which would refuse the records, or pass them on, perhaps

@@ -22,6 +22,8 @@ const (
 	maxGroupBytes = 64 << 20
 	// entryBytes is the size of a group or an offset without its strings.
 	entryBytes = 100
+	// groupSample is the number of groups whose permissions a trial checks.
+	groupSample = 4 * groupsAtOnce
 )
 
 var (
@@ -36,11 +38,14 @@ type sourceGroup struct {
 	name   string
 	broker int32  // its coordinator
 	state  string // "" before Kafka 2.6
-	share  bool
+	// share means that it is a share group, and untold that the source cannot give its start offsets.
+	share, untold bool
 	// consumes tells consumers from other users of groups, such as Kafka Connect. committed means that it has an offset in any topic.
 	consumes, committed bool
 	// offsets is sorted by topic and partition.
 	offsets []group.CopiedOffset
+	// progress has an entry for each offset of a share group.
+	progress map[operations.Partition]shareProgress
 	// fault says why the offsets are unknown.
 	fault error
 }
@@ -72,7 +77,7 @@ func (s *source) groups(t *serial.Task, selects selection, o *omissions, down ma
 			}
 			groups = append(groups, &sourceGroup{
 				name: g.Group, broker: id, state: g.GroupState,
-				share: g.ProtocolType == "share", consumes: g.ProtocolType == "consumer" || g.ProtocolType == "streams",
+				share: g.ProtocolType == "share", consumes: slices.Contains([]string{"consumer", "streams", "share"}, g.ProtocolType),
 			})
 		}
 	}
@@ -109,24 +114,14 @@ func distinct(groups []*sourceGroup) (kept []*sourceGroup) {
 // readOffsets fills in a group's offsets in the given topics, and returns their size. With stable, an offset that waits
 // for a transaction is a fault of the group. err concerns the whole broker.
 func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*mirror, stable bool) (bytes int, err error) {
-	const lastForOneGroup = 7
-	req := &kmsg.OffsetFetchRequest{Version: lastForOneGroup, Group: g.name, RequireStable: stable}
-	r, err := s.query(t, channel{g.broker, groupsClass}, req)
-	if err != nil {
-		return 0, err
+	var code int16
+	if g.share {
+		code, err = s.fetchShareStarts(t, g, topics)
+	} else {
+		code, err = s.fetchOffsets(t, g, topics, stable)
 	}
-	resp := r.(*kmsg.OffsetFetchResponse)
-	code := resp.ErrorCode
-	g.committed = len(resp.Topics) > 0
-	for _, topic := range resp.Topics {
-		for i := 0; i < len(topic.Partitions) && topics[topic.Topic] != nil; i++ {
-			p := &topic.Partitions[i]
-			if code = cmp.Or(code, p.ErrorCode); p.Offset >= 0 && p.Partition >= 0 {
-				o := group.CopiedOffset{Topic: topic.Topic, Partition: p.Partition, Offset: p.Offset}
-				o.Metadata = []byte(*cmp.Or(p.Metadata, new("")))
-				g.offsets, bytes = append(g.offsets, o), bytes+offsetBytes(o)
-			}
-		}
+	for _, o := range g.offsets {
+		bytes += offsetBytes(o)
 	}
 	slices.SortFunc(g.offsets, func(a, b group.CopiedOffset) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -134,7 +129,30 @@ func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*
 	if g.fault = refusal(code, "Describe on the group"); g.fault != nil {
 		g.offsets = nil
 	}
-	return bytes, nil
+	return bytes, err
+}
+
+// fetchOffsets adds the committed offsets to g, and returns the first error code of the response.
+func (s *source) fetchOffsets(t *serial.Task, g *sourceGroup, topics map[string]*mirror, stable bool) (code int16, _ error) {
+	const lastForOneGroup = 7
+	req := &kmsg.OffsetFetchRequest{Version: lastForOneGroup, Group: g.name, RequireStable: stable}
+	r, err := s.query(t, channel{g.broker, groupsClass}, req)
+	if err != nil {
+		return 0, err
+	}
+	resp := r.(*kmsg.OffsetFetchResponse)
+	code, g.committed = resp.ErrorCode, len(resp.Topics) > 0
+	for _, topic := range resp.Topics {
+		for i := 0; i < len(topic.Partitions) && topics[topic.Topic] != nil; i++ {
+			p := &topic.Partitions[i]
+			if code = cmp.Or(code, p.ErrorCode); p.Offset >= 0 && p.Partition >= 0 {
+				o := group.CopiedOffset{Topic: topic.Topic, Partition: p.Partition, Offset: p.Offset}
+				o.Metadata = []byte(*cmp.Or(p.Metadata, new("")))
+				g.offsets = append(g.offsets, o)
+			}
+		}
+	}
+	return code, nil
 }
 
 func offsetBytes(o group.CopiedOffset) int { return entryBytes + len(o.Topic) + 2*len(o.Metadata) }

@@ -22,6 +22,7 @@ type view struct {
 	reports map[reportKey]progress
 	traffic map[string]operations.MirrorTraffic // the sums of the brokers' counts
 	sync    *syncReport                         // nil if the coordinator has not responded
+	returns returnReport
 }
 
 type reportKey struct {
@@ -46,6 +47,9 @@ func (l *link) gatherAfter(t *serial.Task, req *NodeRequest) *view {
 				v.reports[reportKey{metadata.PartitionID{TopicID: p.Topic, Index: p.Index}, p.Epoch}] = p
 			}
 			v.sync = cmp.Or(v.sync, resp.Sync)
+			v.returns.add(resp.Returns)
+		} else {
+			v.returns.add(nil)
 		}
 		return nil
 	})
@@ -76,6 +80,10 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 		Name: l.Name, State: l.State, SourceCluster: l.SourceCluster, Settings: l.Settings, Mirrors: []operations.MirrorStatus{},
 		Groups: sync.Groups, OffsetsMs: sync.OffsetsMs, Problems: sync.Problems,
 		NotCopied: concat(concat(listOf(missing.notices), sync.NotCopied), missing.unselected),
+	}
+	if slices.ContainsFunc(l.mirrors, func(m *mirror) bool { return m.forwards && m.copies() }) {
+		s.Returned = &operations.ReturnedOffsets{Groups: len(v.returns.Groups), OffsetsMs: v.returns.AgeMs}
+		s.NotCopied = concat(v.returns.Failures, s.NotCopied)
 	}
 	var stopped, waiting, stuck, denied int
 	for _, m := range l.mirrors {
@@ -111,6 +119,8 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 	problem(stopped > 0, "copying has stopped in %s", english.Plural(stopped, "topic", ""))
 	problem(waiting > 0, "copying is interrupted in %s", english.Plural(waiting, "topic", ""))
 	problem(denied > 0, "the source denies the forwarded records of %s", english.Plural(denied, "topic", ""))
+	problem(s.Returned != nil && v.returns.Failures.Total > 0, "the offsets of %s are not copied back to the source",
+		english.Plural(v.returns.Failures.Total, "group", ""))
 	problem(stuck > 0, "the promotion of %s waits for replicas", english.Plural(stuck, "topic", ""))
 	problem(len(sync.Grown) > 0, "the source has records past the cut in %s", english.Plural(len(sync.Grown), "topic", ""))
 	problem(s.Ms > overdue.Milliseconds(), "it is more than %.0f minutes behind", overdue.Minutes())

@@ -55,7 +55,8 @@ type foreignClient struct{ peers }
 func (c foreignClient) Send(to peer.Node, class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
 	apis := protocol.ForeignAPIs()
 	at := slices.IndexFunc(apis, func(api protocol.VersionRange) bool { return api.Key == req.Key() })
-	if at < 0 || (req.Key() == kmsg.Produce.Int16() && c.life.w.link.settings.Forward == nil) {
+	writes := slices.Contains([]kmsg.Key{kmsg.Produce, kmsg.OffsetCommit, kmsg.FindCoordinator}, kmsg.Key(req.Key()))
+	if at < 0 || (writes && c.life.w.link.settings.Forward == nil) {
 		c.life.w.failf("node %d sends %s to the source", c.life.node, protocol.APIName(req.Key()))
 	}
 	req.SetVersion(min(req.GetVersion(), apis[at].Max))

@@ -98,6 +98,7 @@ const (
 	MirrorAcksPastCut      // a forwarded batch is acknowledged only if the mirror has it
 	MirrorForgetsForwarded // a promoted topic knows the producers that were forwarded
 	MirrorAdmitsMembers    // members wait while their group is active at the source
+	MirrorIgnoresReturn    // a link never replaces an offset that a group has committed at the source
 
 	// FirstStorage is the first bug of the storage engine. Lower values are cluster bugs.
 	FirstStorage

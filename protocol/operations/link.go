@@ -223,12 +223,21 @@ type LinkStatus struct {
 	// Groups counts the groups whose offsets are copied, and OffsetsMs is the age of the copy, or Unknown.
 	Groups    int   `json:"groups"`
 	OffsetsMs int64 `json:"offsets_ms"`
+	// Returned is set while a mirror forwards.
+	Returned *ReturnedOffsets `json:"copied_back,omitempty"`
 	// Problems has one sentence for each kind of thing that needs attention. They name no topic and no group.
 	Problems  []string       `json:"problems,omitzero"`
 	NotCopied List[Reason]   `json:"not_copied"`
 	Mirrors   []MirrorStatus `json:"mirrors"`
 	// Hidden counts the mirrors that are left out, because the caller may not describe them.
 	Hidden int `json:"hidden_mirrors,omitempty"`
+}
+
+// ReturnedOffsets describes the source's copy of the offsets that groups commit on this cluster.
+type ReturnedOffsets struct {
+	// Groups counts the groups that have moved. OffsetsMs is the age of the oldest copy, or Unknown.
+	Groups    int   `json:"groups"`
+	OffsetsMs int64 `json:"offsets_ms"`
 }
 
 // MirrorStatus describes a mirror topic, also after its promotion.

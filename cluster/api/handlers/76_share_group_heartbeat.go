@@ -24,5 +24,17 @@ func handle76ShareGroupHeartbeat(b *Broker, r *Request) {
 		return
 	}
 	r.Async()
-	b.Groups.ShareGroupHeartbeat(groupClient(r), req, func(resp *kmsg.ShareGroupHeartbeatResponse) { r.Reply(resp) })
+	client := groupClient(r)
+	heartbeat := func(wait *protocol.Error) {
+		client.Held = wait != nil
+		b.Groups.ShareGroupHeartbeat(client, req, func(resp *kmsg.ShareGroupHeartbeatResponse) { r.Reply(resp) })
+	}
+	switch {
+	case req.MemberEpoch < 0:
+		heartbeat(nil)
+	case len(req.SubscribedTopicNames) > 0:
+		b.Links.Admit(req.GroupID, req.SubscribedTopicNames, heartbeat)
+	default:
+		b.Links.AdmitHeartbeat(req.GroupID, heartbeat)
+	}
 }

@@ -61,7 +61,7 @@ func (g *classicGroup) checkCommit(ev *coordinator.Event, s *shard, c *committer
 	}
 	s.extendSession(ev, g, g.members[c.memberID])
 	if len(g.withheld) > 0 {
-		return s.refuseWithheld(nil, g.withholds, protocol.RebalanceInProgress), protocol.None
+		return s.refuseWithheld(g.id, nil, g.withholds, protocol.RebalanceInProgress), protocol.None
 	}
 	return nil, protocol.None
 }

@@ -259,7 +259,7 @@ func (g *consumerGroup) checkCommit(_ *coordinator.Event, s *shard, c *committer
 	if m.classic != nil {
 		refusal = protocol.RebalanceInProgress
 	}
-	return s.refuseWithheld(check, func(topic string) bool { return s.isUnreadMirror(g, topic) }, refusal), code
+	return s.refuseWithheld(g.id, check, func(topic string) bool { return s.isUnreadMirror(g, topic) }, refusal), code
 }
 
 // checkCommitEpoch validates the member and the epoch of a commit.

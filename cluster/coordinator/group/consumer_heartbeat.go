@@ -251,8 +251,8 @@ func (g *consumerGroup) assignable(topics Topics) *assign.Group {
 	return spec
 }
 
-// reconcile moves m one step toward its target assignment and persists the result. If it is held, it gets no partition of a
-// mirror that the group does not read yet.
+// reconcile moves m one step toward its target assignment and persists the result. If it is held, it has no partition of a
+// mirror that needs an admission.
 func (s *shard) reconcile(
 	ev *coordinator.Event, g *consumerGroup, m *consumerMember, owned *assign.Partitions, resubscribed, held bool,
 ) error {
@@ -267,7 +267,7 @@ func (s *shard) reconcile(
 			continue
 		}
 		subscribed[t.ID] = true
-		if held && s.isUnreadMirror(g, name) {
+		if held && s.needsAdmission(g.id, g, name) {
 			withheld[t.ID] = true
 		}
 	}
@@ -277,8 +277,9 @@ func (s *shard) reconcile(
 		partitions: slices.DeleteFunc(slices.Clone(m.target), func(p assign.Partition) bool { return !subscribed[p.Topic] }),
 		free: func(p assign.Partition) bool {
 			owner := g.owners[p]
-			return !withheld[p.Topic] && (owner == nil || owner == m || planted.Is(planted.GivenTwice))
+			return owner == nil || owner == m || planted.Is(planted.GivenTwice)
 		},
+		withheld:     withheld,
 		resubscribed: resubscribed,
 	})
 	if next.equal(&now) {

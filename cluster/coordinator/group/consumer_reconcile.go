@@ -17,8 +17,10 @@ type consumerTarget struct {
 	epoch int32 // of the target assignment
 	// partitions is the target assignment, limited to the topics that the member currently subscribes to.
 	partitions assign.Partitions
-	// free reports whether the member may take the partition: no other member owns it, and no cluster link withholds it.
+	// free reports whether the member may take the partition, that is, no other member owns it.
 	free func(assign.Partition) bool
+	// withheld has the topics that the member may neither take nor keep until a cluster link admits it.
+	withheld map[assign.TopicID]bool
 	// resubscribed is set if the member's subscription has changed. The member must then revoke the
 	// partitions of unsubscribed topics at once, even if its epoch does not change.
 	resubscribed bool
@@ -43,7 +45,7 @@ func (h currentAssignment) step(owned *assign.Partitions, t consumerTarget) curr
 	}
 	var keep, revoke []heldPartition
 	for _, p := range h.assigned {
-		if t.partitions.Has(p.Partition) {
+		if t.partitions.Has(p.Partition) && !t.withheld[p.Topic] {
 			keep = append(keep, p)
 		} else {
 			revoke = append(revoke, p)
@@ -64,7 +66,7 @@ func (h currentAssignment) step(owned *assign.Partitions, t consumerTarget) curr
 		if _, has := findHeld(keep, p); has {
 			continue
 		}
-		if t.free(p) {
+		if t.free(p) && !t.withheld[p.Topic] {
 			add = append(add, heldPartition{p, t.epoch})
 		} else {
 			state = memberUnreleased

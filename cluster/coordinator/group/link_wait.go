@@ -92,7 +92,7 @@ func (s *shard) reviewMirrors(g *classicGroup) {
 	for name := range g.subscribed {
 		switch {
 		case !s.isMirror(name):
-		case before[name] || !s.isUnreadMirror(g, name):
+		case before[name] || !s.needsAdmission(g.id, g, name):
 			g.admit(name)
 		default:
 			g.withheld = append(g.withheld, name)
@@ -173,11 +173,11 @@ func (s *shard) lacksOnlyWithheld(g *consumerGroup, m *consumerMember) bool {
 
 // refuseWithheld adds to a check, which may be nil, that a commit names no withheld topic. The offset would replace the source's,
 // and the link would take the group for one that has moved.
-func (s *shard) refuseWithheld(check commitCheck, withheld func(topic string) bool, code protocol.ErrorCode) commitCheck {
+func (s *shard) refuseWithheld(group string, check commitCheck, withheld func(topic string) bool, code protocol.ErrorCode) commitCheck {
 	return func(id [16]byte, partition int32) protocol.ErrorCode {
 		topic, _ := s.cfg.Topics.TopicByID(id)
 		switch {
-		case withheld(topic.Name):
+		case withheld(topic.Name) && !s.isRecalled(group, topic.Name): // members commit what they give up
 			return code
 		case check != nil:
 			return check(id, partition)

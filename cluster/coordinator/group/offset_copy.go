@@ -13,7 +13,7 @@ import (
 )
 
 // A cluster link copies the offsets of groups. It replaces only what it has written itself, or what is older than the mirror:
-// once a group reads a partition here, the offset is the group's own.
+// once a group reads a partition here, the offset is the group's own, until the group goes back (offset_return.go).
 
 // copiedEpoch marks the record of a copied offset, in place of a leader epoch. Clients get -1.
 const copiedEpoch = -2
@@ -41,6 +41,10 @@ type Copy struct {
 	ValidateOnly bool  `json:"validate_only,omitempty"`
 	// IfAbsent keeps all offsets that the group has here.
 	IfAbsent bool `json:"if_absent,omitempty"`
+	// Share means that they are the start offsets of a share group.
+	Share bool `json:"share,omitempty"`
+	// Forwards, if not nil, reports whether a mirror forwards. Any goroutine may call it.
+	Forwards func(topic string) bool `json:"-"`
 }
 
 // CopiedOffset is the offset of a group in one partition.
@@ -49,6 +53,8 @@ type CopiedOffset struct {
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Metadata  []byte `json:"metadata,omitempty"`
+	// Share is for a share group.
+	Share ShareReport `json:"share,omitzero"`
 }
 
 // Copied is the result of a Copy.
@@ -59,10 +65,39 @@ type Copied struct {
 	Own    bool `json:"own,omitempty"`
 	Behind bool `json:"behind,omitempty"`
 	Ahead  bool `json:"ahead,omitempty"`
+	// Returned means that the group has committed at the source after it had moved. ReturnOffsets will let the link replace its offsets.
+	Returned bool `json:"returned,omitempty"`
+	// Outdated has the topics in which a member here would not have begun where the group has stopped at the source.
+	Outdated []string `json:"-"`
+}
+
+func (c *Copied) noteOutdated(topic string) {
+	if n := len(c.Outdated); n == 0 || c.Outdated[n-1] != topic {
+		c.Outdated = append(c.Outdated, topic)
+	}
+}
+
+// noteOwn describes an offset that a copy must not replace. own is nil if the members have yet to commit one.
+func (c *Copied) noteOwn(theirs CopiedOffset, own *committedOffset, read, forwards bool) {
+	compared := forwards && own != nil && own.source != nil
+	if compared && !read && !own.source.explains(theirs.Offset, own.offset) {
+		c.Returned = true
+		c.noteOutdated(theirs.Topic)
+	}
+	if compared && own.source.joint { // the source's offset is only an older copy of this one
+		return
+	}
+	c.Own = true
+	c.Behind = c.Behind || (!read && own.offset < theirs.Offset)
+	c.Ahead = c.Ahead || (!read && own.offset > theirs.Offset)
 }
 
 // CopyOffsets stores the offsets in topics that are being mirrored. done is called once, when they are committed.
 func (c *Coordinator) CopyOffsets(from *Copy, done func(Copied)) {
+	if from.Share {
+		c.copyShareStarts(from, done)
+		return
+	}
 	c.do(c.PartitionFor(from.Group), func(ev *coordinator.Event, s *shard) {
 		result := s.copyOffsets(ev, from)
 		ev.Answer(func(code protocol.ErrorCode) {
@@ -87,11 +122,12 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 	changed := map[offsetKey]*committedOffset{}
 	var topic TopicInfo
 	var mirroring Mirroring
-	var assigned bool
+	var assigned, forwards bool
 	for _, o := range from.Offsets {
 		if o.Topic != topic.Name {
 			topic, _ = s.cfg.Topics.TopicByName(o.Topic)
 			mirroring, assigned = s.cfg.Mirroring(o.Topic), s.reads(g, topic)
+			forwards = from.Forwards != nil && from.Forwards(o.Topic)
 		}
 		old := s.offsets[from.Group].get(o.Topic, o.Partition)
 		if old != nil && old.predates(topic, mirroring) {
@@ -109,21 +145,27 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 			old, changed[key] = &shown, &shown
 		}
 		read := assigned || s.pending.hasOffset(from.Group, o.Topic, o.Partition)
+		own, same := read || (old != nil && !old.copied), old != nil && old.offset == o.Offset
+		if !own && !same {
+			result.noteOutdated(o.Topic)
+		}
 		switch {
 		case mirroring.UntilMs != math.MaxInt64:
 			result.Code = protocol.UnknownTopicOrPartition
-		case old != nil && old.offset == o.Offset && (!old.copied || old.metadata == string(o.Metadata)):
-		case (read || old != nil && !old.copied) && !planted.Is(planted.MirrorOverwritesGroups):
-			result.Own, result.Behind = true, result.Behind || !read && old.offset < o.Offset
-			result.Ahead = result.Ahead || (!read && old.offset > o.Offset)
+		case same && (own || (old.metadata == string(o.Metadata) && (old.source != nil) == forwards)):
+		case own && !planted.Is(planted.MirrorOverwritesGroups):
+			result.noteOwn(o, old, read, forwards)
 		case old != nil && old.copied && old.commitMs > from.ReadMs:
 			result.Code = protocol.UnstableOffsetCommit
-		case old == nil && s.metrics.Bytes.Load() >= s.cfg.MaxBytes/2: // the source's groups must not crowd out local ones
+		case old == nil && !s.hasRoomForCopies():
 			result.Code = protocol.PolicyViolation
 		default:
 			changed[key] = &committedOffset{
 				offset: o.Offset, copied: true, metadata: string(o.Metadata),
 				commitMs: from.ReadMs, expireMs: noTimestamp, topicID: topic.ID,
+			}
+			if forwards {
+				changed[key].source = sameAtSource(o.Offset)
 			}
 		}
 	}
@@ -135,8 +177,11 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 	return result
 }
 
-// storeCopies writes copies of a group. It leaves out the partitions with an offset in an open transaction, because
-// the later record would win over that offset.
+// hasRoomForCopies keeps the source's groups from crowding out local ones.
+func (s *shard) hasRoomForCopies() bool { return s.metrics.Bytes.Load() < s.cfg.MaxBytes/2 }
+
+// storeCopies writes offsets of a group for a link. It leaves out the partitions with an offset in an open transaction,
+// because the later record would win over that offset.
 func (s *shard) storeCopies(ev *coordinator.Event, id string, copies map[offsetKey]*committedOffset) error {
 	if len(copies) == 0 {
 		return nil
@@ -159,14 +204,25 @@ type Reading struct {
 // Copies lists the groups of one partition of the offsets topic that have a copied offset in one of the sorted topics.
 // done is called once.
 func (c *Coordinator) Copies(partition int32, topics []string, done func([]Reading, protocol.ErrorCode)) {
+	c.readings(partition, topics, func(o *committedOffset) bool { return o.copied }, done)
+}
+
+// readings lists the groups that have a wanted offset in one of the sorted topics.
+func (c *Coordinator) readings(partition int32, topics []string, wanted func(*committedOffset) bool,
+	done func([]Reading, protocol.ErrorCode),
+) {
 	c.do(partition, func(_ *coordinator.Event, s *shard) {
 		var found []Reading
-		copied := func(o *committedOffset) bool { return o.copied }
 		for id, offsets := range s.offsets {
 			for topic, partitions := range offsets {
-				_, asked := slices.BinarySearch(topics, topic)
-				if asked && slices.ContainsFunc(slices.Collect(maps.Values(partitions)), copied) {
-					found = append(found, Reading{id, topic})
+				if _, asked := slices.BinarySearch(topics, topic); !asked {
+					continue
+				}
+				for _, o := range partitions {
+					if wanted(o) {
+						found = append(found, Reading{id, topic})
+						break
+					}
 				}
 			}
 		}
@@ -178,34 +234,44 @@ func (c *Coordinator) Copies(partition int32, topics []string, done func([]Readi
 // Presence is what this cluster has of a group.
 type Presence struct {
 	Code protocol.ErrorCode
-	// Own has the topics in which it has committed an offset here or that its members read, and Copied the others with an offset
-	// from a link.
-	Copied, Own []string
+	// Read has the topics that its members read and may keep. Own has those and the ones in which it has committed an offset here, and
+	// Copied the others with an offset from a link. Each list is sorted.
+	Read, Own, Copied []string
 }
 
-// Presence describes a group for a link. done is called once.
-func (c *Coordinator) Presence(id string, done func(Presence)) {
+// Presence describes a group for a link. Of the topics in which the group has no offset, it covers only the named ones.
+// done is called once.
+func (c *Coordinator) Presence(id string, topics []string, done func(Presence)) {
 	c.do(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
-		g := s.groups[id]
-		classic, _ := g.(*classicGroup)
-		known := classic == nil || classic.subscribedKnown
-		var found Presence
-		for name, partitions := range s.offsets[id] {
-			topic, _ := s.cfg.Topics.TopicByName(name)
-			mirroring, copied, own := s.cfg.Mirroring(name), false, known && s.reads(g, topic)
-			for _, o := range partitions {
-				if !o.predates(topic, mirroring) {
-					copied, own = copied || o.copied, own || !o.copied
-				}
-			}
-			if own {
-				found.Own = append(found.Own, name)
-			} else if copied {
-				found.Copied = append(found.Copied, name)
+		done(s.presence(id, topics))
+	}, func(code protocol.ErrorCode) { done(Presence{Code: code}) })
+}
+
+func (s *shard) presence(id string, topics []string) (found Presence) {
+	g := s.groups[id]
+	if share, ok := g.(*shareGroup); ok {
+		return s.sharePresence(share)
+	}
+	names := slices.AppendSeq(slices.Clone(topics), maps.Keys(s.offsets[id]))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		topic, _ := s.cfg.Topics.TopicByName(name)
+		mirroring, copied, own := s.cfg.Mirroring(name), false, s.membersRead(g, topic)
+		if own && !s.isRecalled(id, name) {
+			found.Read = append(found.Read, name)
+		}
+		for _, o := range s.offsets[id][name] {
+			if !o.predates(topic, mirroring) {
+				copied, own = copied || o.copied, own || !o.copied
 			}
 		}
-		done(found)
-	}, func(code protocol.ErrorCode) { done(Presence{Code: code}) })
+		if own {
+			found.Own = append(found.Own, name)
+		} else if copied {
+			found.Copied = append(found.Copied, name)
+		}
+	}
+	return found
 }
 
 // predates reports whether an offset is from before its topic was a mirror.

@@ -28,6 +28,8 @@ type committedOffset struct {
 	logOffset   int64    // offset of the commit's record
 	absentMs    int64    // of a copy: how long the source is known to have lacked it; see offset_absent.go
 	accounted   int32    // how many of the topic's partitions are not new to the group, or 0 if unknown; see offset_start.go
+	// source is nil unless a link copies the offset in both directions; see offset_return.go.
+	source *sourceOffset
 }
 
 // expired reports whether the offset has expired: at its own expiry time if it has one, or else at
@@ -83,11 +85,21 @@ func (s *shard) setOffset(group, topic string, partition int32, o *committedOffs
 	}
 	if old := t.get(topic, partition); old == nil {
 		s.countOffsets(+1)
-	} else if old.offset == o.offset && old.topicID == o.topicID {
-		o.sameSeconds = uint16(min(max(int64(old.sameSeconds)+o.commitMs/1000-old.commitMs/1000, 0), math.MaxUint16))
+	} else {
+		o.inherit(old)
 	}
 	s.charge(t.set(topic, partition, o))
 	s.commitMs[group] = max(s.commitMs[group], o.commitMs)
+}
+
+// inherit takes over what a commit does not store from the offset that it replaces.
+func (o *committedOffset) inherit(old *committedOffset) {
+	if old.offset == o.offset && old.topicID == o.topicID {
+		o.sameSeconds = uint16(min(max(int64(old.sameSeconds)+o.commitMs/1000-old.commitMs/1000, 0), math.MaxUint16))
+	}
+	if o.source == nil && !o.copied {
+		o.source = old.source
+	}
 }
 
 // countOffsets updates the offset count. A shard contributes to the gauge only between Loaded and Unloaded.
@@ -149,6 +161,7 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 		topicID:     value.TopicID,
 		logOffset:   r.Offset,
 		accounted:   accountedIn(&value),
+		source:      sourceOffsetIn(&value),
 	}
 	if o.copied = value.LeaderEpoch == copiedEpoch; value.Version >= 3 && !o.copied {
 		o.leaderEpoch = value.LeaderEpoch

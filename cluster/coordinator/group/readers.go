@@ -30,6 +30,8 @@ func (s *shard) reads(g group, topic TopicInfo) bool {
 		return false
 	case *streamsGroup:
 		return g.ready()
+	case *shareGroup:
+		return g.states.initialized.Has(assign.Partition{Topic: topic.ID})
 	}
 	return true
 }
@@ -49,16 +51,21 @@ func (s *shard) isUnreadMirror(g group, name string) bool {
 }
 
 func (s *shard) mayGetMirror(g group) bool {
-	unread := func(name string) bool { return s.isUnreadMirror(g, name) }
 	switch g := g.(type) {
 	case *consumerGroup:
 		for _, sub := range g.subscriptions { // the order has no effect
-			if slices.ContainsFunc(sub.topicNames(g.patterns), unread) {
+			if slices.ContainsFunc(sub.topicNames(g.patterns), func(name string) bool { return s.needsAdmission(g.id, g, name) }) {
 				return true
 			}
 		}
 	case *streamsGroup:
 		return !g.ready()
+	case *shareGroup:
+		for _, sub := range g.subscriptions {
+			if slices.ContainsFunc(sub.topics, func(name string) bool { return s.isUnreadMirror(g, name) }) {
+				return true
+			}
+		}
 	}
 	return false
 }

@@ -70,6 +70,9 @@ func offsetRecord(group, topic string, partition int32, o *committedOffset) coor
 	if o.accounted > 0 {
 		value.UnknownTags.Set(protocol.TagAccounted, binary.BigEndian.AppendUint32(nil, uint32(o.accounted)))
 	}
+	if o.source != nil {
+		value.UnknownTags.Set(protocol.TagSourceOffset, o.source.encode())
+	}
 	if o.expireMs != noTimestamp {
 		value.Version = offsetValueExpiring
 		value.ExpireTimestamp = o.expireMs
@@ -92,6 +95,27 @@ func accountedIn(value *kmsg.OffsetCommitValue) int32 {
 		return max(0, int32(binary.BigEndian.Uint32(b)))
 	}
 	return 0
+}
+
+// sourceOffsetIn returns committedOffset.source.
+func sourceOffsetIn(value *kmsg.OffsetCommitValue) *sourceOffset {
+	b, _ := protocol.Tag(&value.UnknownTags, protocol.TagSourceOffset)
+	if len(b) != sourceOffsetBytes {
+		return nil
+	}
+	return &sourceOffset{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:])), b[16] == 1}
+}
+
+// sourceOffsetBytes is the size of the value of protocol.TagSourceOffset.
+const sourceOffsetBytes = 17
+
+func (k *sourceOffset) encode() []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, sourceOffsetBytes), uint64(k.seen))
+	b = binary.BigEndian.AppendUint64(b, uint64(k.offered))
+	if k.joint {
+		return append(b, 1)
+	}
+	return append(b, 0)
 }
 
 // groupRecord builds the record of g's current state, with the member assignments that assign

@@ -24,6 +24,8 @@ type shareGroup struct {
 	// added holds the partitions that were added to a topic that the group already read, until their
 	// states are initialized. It is not persisted.
 	added assign.Partitions
+	// copies is from a cluster link; see share_copy.go. It is not persisted.
+	copies shareCopies
 	// topicsVersion is the Topics.Version at which topicsHash was last checked. It is not persisted.
 	topicsVersion int64
 }
@@ -44,7 +46,10 @@ type shareStates struct {
 }
 
 func newShareGroup(id string) *shareGroup {
-	return &shareGroup{modernGroup: newModernGroup[*shareMember](id), subscriptions: make(subscriptions), topicsVersion: -1}
+	return &shareGroup{
+		modernGroup: newModernGroup[*shareMember](id), subscriptions: make(subscriptions), topicsVersion: -1,
+		copies: shareCopies{starts: shareStarts{}},
+	}
 }
 
 // memberOrNew returns the member, and creates it if needed; see consumerGroup.memberOrNew.

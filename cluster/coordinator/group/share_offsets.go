@@ -49,7 +49,7 @@ func (c *Coordinator) DescribeShareGroupOffsets(req *kmsg.DescribeShareGroupOffs
 		}
 		c.onShare(asked.GroupID, func(_ *coordinator.Event, s *shard) error {
 			if g, ok := s.groups[asked.GroupID].(*shareGroup); ok {
-				for _, t := range s.describePartitions(g.states.initialized).TopicPartitions {
+				for _, t := range s.describePartitions(union(g.states.initializing, g.states.initialized)).TopicPartitions {
 					out.Topics = append(out.Topics, c.offsetsToDescribe(t.Topic, t.Partitions))
 				}
 			}

@@ -29,7 +29,7 @@ func (c *Coordinator) ShareGroupHeartbeat(client Client, req *kmsg.ShareGroupHea
 		var missing, added assign.Partitions
 		epoch := int32(0)
 		if g, ok := s.groups[req.GroupID].(*shareGroup); ok && err == nil {
-			missing, err = s.statesToInitialize(ev, g)
+			missing, err = s.statesToInitialize(ev, g, client.Held)
 			epoch, added = g.epoch, g.added
 		}
 		id := cloneString(req.GroupID)

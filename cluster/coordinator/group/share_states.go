@@ -29,12 +29,15 @@ type ShareProgress struct {
 }
 
 // statesToInitialize marks the subscribed partitions without an initialized state as initializing, and
-// returns them. If it returns any, the caller must ensure that endInitializing is called.
-func (s *shard) statesToInitialize(ev *coordinator.Event, g *shareGroup) (assign.Partitions, error) {
+// returns them. If it returns any, the caller must ensure that endInitializing is called. held is Client.Held.
+func (s *shard) statesToInitialize(ev *coordinator.Event, g *shareGroup, held bool) (assign.Partitions, error) {
 	if g.initializing {
 		return nil, nil
 	}
 	missing := without(g.subscribed(s.cfg.Topics), g.states.initialized)
+	if held {
+		missing = s.withoutUnreadMirrors(g, missing)
+	}
 	if len(missing) == 0 {
 		return nil, nil
 	}
@@ -59,25 +62,43 @@ func (st shareStates) addedAmong(missing assign.Partitions) assign.Partitions {
 
 // initializeStates initializes the share states of the missing partitions at the given group epoch.
 // Those in added start at offset 0, so that the records written before the group noticed the new
-// partitions are delivered. For the others, the group's offset reset config decides.
+// partitions are delivered. For the others, the group's offset reset config decides. An offset from a cluster link overrides both.
 func (c *Coordinator) initializeStates(id string, epoch int32, missing, added assign.Partitions) {
 	if len(missing) == 0 {
 		return
 	}
-	var mu sync.Mutex
-	var begun []assign.Partition
-	all := newGather(len(missing), func() { c.endInitializing(id, assign.SetOf(begun)) })
-	for _, p := range missing {
+	initialize := func(p assign.Partition, done func(*protocol.Error)) {
+		end := func(err *protocol.Error) {
+			if err != nil {
+				c.cfg.Logger.Warn("cannot initialize share group state: will retry at the next heartbeat", "group", id, "partition", p.Index, "err", err)
+			}
+			done(err)
+		}
 		start := int64(-1)
 		if added.Has(p) {
 			start = 0
 		}
-		c.cfg.ShareStates.Initialize(id, p, epoch, start, func(err *protocol.Error) {
+		c.copiedStart(id, p, start, func(start int64, err *protocol.Error) {
 			if err != nil {
-				c.cfg.Logger.Warn("cannot initialize share group state: will retry at the next heartbeat", "group", id, "partition", p.Index, "err", err)
-			} else {
+				end(err)
+				return
+			}
+			c.cfg.ShareStates.Initialize(id, p, epoch, start, end)
+		})
+	}
+	eachShareState(missing, initialize, func(begun assign.Partitions) { c.endInitializing(id, begun) })
+}
+
+// eachShareState runs an operation for all partitions at once, and calls done with those for which it has succeeded.
+func eachShareState(partitions assign.Partitions, run func(assign.Partition, func(*protocol.Error)), done func(assign.Partitions)) {
+	var mu sync.Mutex
+	var succeeded []assign.Partition
+	all := newGather(len(partitions), func() { done(assign.SetOf(succeeded)) })
+	for _, p := range partitions {
+		run(p, func(err *protocol.Error) {
+			if err == nil {
 				mu.Lock()
-				begun = append(begun, p)
+				succeeded = append(succeeded, p)
 				mu.Unlock()
 			}
 			all.done()
