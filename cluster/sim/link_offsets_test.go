@@ -35,36 +35,38 @@ const (
 
 func (s *secondSite) run(t *testing.T, story func()) {
 	t.Helper()
-	r := simulate(Config{Seed: 1}, func(w *world) {
-		s.clusterLink = newClusterLink(w, w.newNeighbor(), linkPlan{})
-		s.settings.Rate, s.settings.SkipDeleted, s.read, s.unread = 0, nil, partition{topicName, 0}, partition{"unread", 0}
-		defer func() {
-			for _, m := range slices.Concat(s.source.machines, s.target.machines) {
-				m.abandonLinks()
-			}
-		}()
-		source := plainShape(1)
-		source.Roles = layout(1, 0, 3)
-		target := source
-		s.target.overrides.set(1, "offsets.retention.minutes")
-		s.target.overrides.set(2000, "offsets.retention.check.interval.ms")
-		if s.prepare != nil {
-			s.prepare(&source, &target)
-		}
-		s.source.begin(source)
-		s.target.begin(target)
-		w.createTopic(placed(topicName, 2, 3))
-		w.createTopic(placed(s.unread.topic, 4))
-		s.write(s.read, 10)
-		s.write(s.unread, 1)
-		w.call(2, clientPort, &kmsg.FindCoordinatorRequest{CoordinatorKey: "any"})
-		w.expect("the source has no coordinators", func() string { return unless(w.groupLog("any") != nil) + w.unrecovered() })
-		s.target.expect("the link does not create its mirrors", s.create)
-		story()
-	})
-	if r.Err != nil {
+	if r := simulate(Config{Seed: 1}, func(w *world) { s.tell(w, story) }); r.Err != nil {
 		t.Error(r.Err)
 	}
+}
+
+// tell starts both clusters and the link, and runs a story. w becomes the source.
+func (s *secondSite) tell(w *world, story func()) {
+	s.clusterLink = newClusterLink(w, w.newNeighbor(), linkPlan{})
+	s.settings.Rate, s.settings.SkipDeleted, s.read, s.unread = 0, nil, partition{topicName, 0}, partition{"unread", 0}
+	defer func() {
+		for _, m := range slices.Concat(s.source.machines, s.target.machines) {
+			m.abandonLinks()
+		}
+	}()
+	source := plainShape(1)
+	source.Roles = layout(1, 0, 3)
+	target := source
+	s.target.overrides.set(1, "offsets.retention.minutes")
+	s.target.overrides.set(2000, "offsets.retention.check.interval.ms")
+	if s.prepare != nil {
+		s.prepare(&source, &target)
+	}
+	s.source.begin(source)
+	s.target.begin(target)
+	w.createTopic(placed(topicName, 2, 3))
+	w.createTopic(placed(s.unread.topic, 4))
+	s.write(s.read, 10)
+	s.write(s.unread, 1)
+	w.call(2, clientPort, &kmsg.FindCoordinatorRequest{CoordinatorKey: "any"})
+	w.expect("the source has no coordinators", func() string { return unless(w.groupLog("any") != nil) + w.unrecovered() })
+	s.target.expect("the link does not create its mirrors", s.create)
+	story()
 }
 
 func unless(met bool) string {

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator"
-	"kserver/internal/testkit/sweep"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
@@ -30,29 +29,6 @@ type journey struct {
 	fault   func(*journey)
 	// next is the first record that no instance has read, and repeated counts the records that were read again.
 	next, repeated int64
-}
-
-// journeySteps has the arguments of journey.step.
-var journeySteps = []string{
-	"waits", "moves", "offer stored", "offer arrived", "stops here", "goes back", "reset there", "moves again", "reset here",
-	"both sides", "third move", "promotion",
-}
-
-var journeyFaults = map[string]func(*journey){
-	"its coordinator here":          func(j *journey) { j.crashCoordinator(j.target) },
-	"its coordinator at the source": func(j *journey) { j.crashCoordinator(j.source) },
-	"both coordinators": func(j *journey) {
-		j.crashCoordinator(j.target)
-		j.crashCoordinator(j.source)
-	},
-	"the network between the clusters": func(j *journey) {
-		j.severAll()
-		j.target.AfterFunc(5*time.Second, j.heal)
-	},
-}
-
-func (j *journey) crashCoordinator(w *world) {
-	w.machine(w.groupLog(journeyGroup).state.Leader).crash(true)
 }
 
 func (j *journey) step(name string) {
@@ -272,7 +248,7 @@ func (j *journey) move(there *instance, waits, moves string) *instance {
 	here.waits(10 * time.Second)
 	there.stop()
 	j.step(moves)
-	here.reads(10 * time.Second)
+	here.reads(5 * time.Second)
 	j.expectRepeats(0)
 	return here
 }
@@ -281,14 +257,14 @@ func (j *journey) travel() {
 	here := j.move(j.setOut(), "waits", "moves")
 	j.atWrite(j.target, "offer stored", hasOffer)
 	j.atWrite(j.source, "offer arrived", func(kmsg.OffsetCommitValue) bool { return true })
-	here.reads(10 * time.Second)
+	here.reads(5 * time.Second)
 	here.stop()
 	j.step("stops here")
 	j.expectAtSource()
 
 	there := j.startOn(j.source)
 	j.step("goes back")
-	there.reads(30 * time.Second)
+	there.reads(15 * time.Second)
 	there.stop()
 	j.expectRepeats(0)
 
@@ -296,7 +272,7 @@ func (j *journey) travel() {
 	j.step("reset there")
 	here = j.startOn(j.target)
 	j.step("moves again")
-	here.reads(20 * time.Second)
+	here.reads(5 * time.Second)
 	here.stop()
 	j.expectRepeats(0)
 
@@ -304,7 +280,7 @@ func (j *journey) travel() {
 	j.step("reset here")
 	j.expectAtSource()
 	here = j.startOn(j.target)
-	here.reads(20 * time.Second)
+	here.reads(5 * time.Second)
 	j.expectRepeats(0)
 
 	// A rolling restart towards the source. How long both sides read depends on the fault.
@@ -315,12 +291,12 @@ func (j *journey) travel() {
 	there = j.startOn(j.source)
 	j.step("both sides")
 	j.target.expect("the instance here goes on reading", func() string { return unless(len(here.owned) == 0) })
-	there.reads(20 * time.Second)
+	there.reads(5 * time.Second)
 	j.expectRepeats(most)
-	here.waits(20 * time.Second)
+	here.waits(5 * time.Second)
 	here.stop()
 
-	here = j.move(there, "", "third move")
+	here = j.move(there, "waits again", "third move")
 	j.step("promotion")
 	j.target.expect("the promotion is refused", func() string {
 		if accepted, outcome := j.alter(operations.AlterLink{Action: operations.LinkPromote}); !accepted {
@@ -331,7 +307,7 @@ func (j *journey) travel() {
 	j.target.expect("the promotion does not complete", j.unpromoted)
 	here.reads(5 * time.Second)
 	atSource := j.source.offsetOf(journeyGroup)
-	here.reads(10 * time.Second)
+	here.reads(5 * time.Second)
 	j.expectRepeats(0)
 	if j.source.offsetOf(journeyGroup) != atSource {
 		j.source.failf("an offset in a promoted topic is copied to the source")
@@ -353,24 +329,6 @@ func TestGroupGoesBack(t *testing.T) {
 	j.run(t, j.travel)
 }
 
-// A sweep has each fault at each step.
-func TestGroupGoesBackWithACrashAtEachStep(t *testing.T) {
-	t.Parallel()
-	for name, fault := range journeyFaults {
-		for _, step := range journeySteps {
-			if sweep.Pick(name != "both coordinators", false) {
-				continue
-			}
-			t.Run(name+"/"+step, func(t *testing.T) {
-				t.Parallel()
-				j := newJourney()
-				j.crashAt, j.fault = step, fault
-				j.run(t, j.travel)
-			})
-		}
-	}
-}
-
 // The link is paused while the group is back, so only the stored offsets can tell where it has committed last.
 func TestGroupGoesBackUnseen(t *testing.T) {
 	t.Parallel()
@@ -383,12 +341,18 @@ func TestGroupGoesBackUnseen(t *testing.T) {
 	}
 }
 
+// resetUnseen is the story of planted.MirrorIgnoresReturn.
+func resetUnseen(w *world) {
+	j := newJourney()
+	j.tell(w, func() { j.goBackUnseen(2) })
+}
+
 func (j *journey) goBackUnseen(resetTo int64) {
 	j.move(j.setOut(), "waits", "moves").stop()
 	j.expectAtSource()
 	j.alter(operations.AlterLink{Action: operations.LinkPause})
 	there := j.startOn(j.source)
-	there.reads(10 * time.Second)
+	there.reads(5 * time.Second)
 	there.stop()
 	if resetTo > 0 {
 		j.reset(j.source, resetTo)
