@@ -1,6 +1,6 @@
 // Package link follows another Kafka cluster, the source, as an ordinary client. It keeps the source's records at the
 // source's offsets in local topics, the mirrors, together with group offsets, topic settings and ACLs. It writes to the source only
-// what it is asked to forward.
+// the records that it is asked to forward, and the commits of the groups that read them.
 //
 //	   ┌────── outbox <── forwarding <── a client's batch
 //	   v
@@ -23,7 +23,7 @@
 //     partition is only unverified, which prevents a planned promotion until a comparison finds it equal.
 //  5. Group offsets are stored when the mirrors have all records that the source had after the offsets were read. So a failover
 //     repeats work instead of skipping it. Only a topic that is excluded, promoted, or deleted at the source is passed. Copies never
-//     replace what a group has committed here, and end at the cut (group.Copy).
+//     replace what a group has committed here, unless it has gone back, and end at the cut (group.Copy).
 //  6. What the source does not show may be hidden, so it is never deleted here. The exceptions are the list of ACLs, which a
 //     source gives whole or not at all, and offsets whose absence their coordinator confirms for offsets.retention.minutes.
 //  7. What the source has is current here, or is named as an omission. A status, a trial and a promotion find omissions with the
@@ -34,12 +34,16 @@
 //  11. A batch is forwarded only while its mirror is current, is sent once, and is acknowledged when the mirror has committed it.
 //     One without a producer id waits only briefly for that, because its retry would be a duplicate; a failover counts these.
 //  12. A forwarded producer has an id that no other cluster gives out, so the source and the promoted topic both know its retries.
-//  13. A group begins to read mirrors only when it has no member at the source, and its last offsets are copied. Only a group that
+//  13. A group begins to read a mirror only when it has no member at the source, and its last offsets are copied. Only a group that
 //     is in the middle of a move waits for a source that is lost.
+//  14. While a mirror forwards, the source gets the offsets that groups commit here, unless they have members or have committed there.
+//     Members at the source take the mirror from those here. In doubt, the lower offset holds (group.Return).
 //
 // cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, holdup.go rule 5, topics.go, acls.go and leftovers.go rule 6,
-// omissions.go rule 7, schemas.go rule 8, commits.go and source_hidden.go rule 9, topic_settings.go rule 10, and forwarding.go
-// rules 11 to 13, which forwarder.go and members.go carry out. reserved.go keeps local topics from taking the place of forwarded ones.
+// omissions.go rule 7, schemas.go rule 8, commits.go and source_hidden.go rule 9, topic_settings.go rule 10, forwarding.go and
+// forwarder.go rules 11 and 12, applicant.go and members.go rule 13, and returns.go rule 14. reserved.go keeps local topics from taking
+// the place of forwarded ones. quota.go obeys the source's quota, source_answers.go passes on its errors, and traffic.go watches for
+// direct records.
 //
 // # Promotion
 //

@@ -8,7 +8,7 @@ import (
 	"kserver/protocol/operations"
 )
 
-// The rules by which applications move while they run (rules 11 to 13). They do no I/O, and testdata/forwarding has their scripts.
+// The rules by which applications move while they run (rules 11 and 12). They do no I/O, and testdata/forwarding has their scripts.
 //
 //	            hold                    the mirror stops             it is promoted
 //	sending <──────────> holding ────────────────────────> holding ────────────────> appending

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,6 +32,12 @@ func readAndCommit(t *testing.T, cl *kgo.Client, read <-chan int64, want ...int6
 	}
 }
 
+// awaitCommitted waits for the offset of billing in orders.
+func (u user) awaitCommitted(offset int64) {
+	u.t.Helper()
+	u.awaitOutput(fmt.Sprintf("orders  0          %d ", offset), words("group describe billing")...)
+}
+
 func TestMembersYieldToTheSource(t *testing.T) {
 	t.Parallel()
 	for name, options := range map[string][]kgo.Opt{
@@ -45,8 +52,8 @@ func TestMembersYieldToTheSource(t *testing.T) {
 			u.run(exitOK, words("link create prod --topics orders --forward orders --source "+address)...)
 			here, readHere := member(t, target, options...)
 			readAndCommit(t, here, readHere, 1, 2)
-			source.awaitOutput("orders 0 3 3 0", words("group describe billing")...)
-			u.awaitOutput("offsets at source 1 group, as of", words("link status prod")...)
+			source.awaitCommitted(3)
+			u.awaitOutput("offsets at source   1 group, as of", words("link status prod")...)
 
 			there, readThere := member(t, address, options...)
 			source.awaitOutput("Stable", words("group describe billing")...)
@@ -54,7 +61,7 @@ func TestMembersYieldToTheSource(t *testing.T) {
 			readAndCommit(t, there, readThere, 3)
 			expectOffsets(t, readHere, 3)
 			u.awaitOutput("it still has members at the source", words("group describe billing")...)
-			u.awaitOutput("orders 0 4 4 0", words("group describe billing")...)
+			u.awaitCommitted(4)
 
 			source.run(exitOK, words("produce orders -v e")...)
 			readAndCommit(t, there, readThere, 4)
@@ -87,7 +94,7 @@ func TestTheWayBackNeedsRead(t *testing.T) {
 	u.contains(exitOK, "link status prod", "the offsets of 1 group are not copied back")
 
 	source.run(exitOK, words("acl add --user ann --group billing read")...)
-	u.awaitOutput("offsets at source 1 group, as of", words("link status prod")...)
+	u.awaitOutput("offsets at source   1 group, as of", words("link status prod")...)
 	source.prints("", words("consume orders --group billing -e")...)
 	if text, _ := u.run(exitOK, words("link alter prod --rate 1MiB --dry-run")...); strings.Contains(text, "copied back") {
 		t.Error(text)
