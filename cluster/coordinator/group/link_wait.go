@@ -15,7 +15,7 @@ import (
 // give up after a few refused joins. So a member that waits (Client.Held) joins as usual, and gets no partition of that mirror.
 //
 // While members wait, the coordinator asks the link in the background, because the answer may take longer than a heartbeat may.
-// The end of a wait assigns nothing. It only makes the members ask again: classic members with a join, others with a heartbeat.
+// When the link admits it, a classic group rebalances. A member of a consumer group asks again with its next join or heartbeat.
 
 // admitInterval is the pause between two questions about members that wait.
 const admitInterval = time.Second
@@ -127,10 +127,15 @@ func (s *shard) awaitWithheld(ev *coordinator.Event, g *classicGroup) {
 	s.log.Info("group waits for a cluster link", "group", g.id, "generation", g.generation, "mirrors", len(g.withheld))
 	generation := g.generation
 	s.awaitLink(ev, &linkWait{
-		group:   g.id,
-		topics:  func() []string { return g.withheld },
-		lasts:   func() bool { return s.isCurrent(g) && g.state == stateStable && g.generation == generation },
-		release: func(ev *coordinator.Event) { s.prepareRebalance(ev, g, "a cluster link has admitted the group") },
+		group:  g.id,
+		topics: func() []string { return g.withheld },
+		lasts:  func() bool { return s.isCurrent(g) && g.state == stateStable && g.generation == generation },
+		release: func(ev *coordinator.Event) {
+			for _, name := range g.withheld { // a slow source may hold the joins again, and the group would rebalance in a loop
+				g.admit(name)
+			}
+			s.prepareRebalance(ev, g, "a cluster link has admitted the group")
+		},
 	})
 }
 
