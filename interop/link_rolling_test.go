@@ -3,15 +3,18 @@ package interop
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"maps"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
-	"github.com/confluentinc/confluent-kafka-go/v2/kafka"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -36,46 +39,84 @@ func TestLinkRolling(t *testing.T) {
 	}
 }
 
-// rollingMove has the clusters and the applications of TestLinkRolling. The source's await notices the failure of any client.
+var linkWait = flag.Duration("link.wait", 2*time.Minute, "how long the members of TestLinkRoundTrip wait for those at the source")
+
+// TestLinkRoundTrip moves applications with default settings from Kafka, back, and again, and then promotes their topics. No node
+// is killed, because several of these producers are not idempotent.
+func TestLinkRoundTrip(t *testing.T) {
+	javaTools(t)
+	// Kafka's defaults. With the suite's short interval, librdkafka reports each slow heartbeat.
+	groupTimes := withSettings(map[string]string{"group.consumer.heartbeat.interval.ms": "5000", "group.initial.rebalance.delay.ms": "3000"})
+	m := &rollingMove{source: startSite(t, 1, groupTimes, withKafka(t, "4.4.0")), target: startSite(t, 3, groupTimes)}
+	m.sendPause = time.Second / 2 // an overloaded source would make producers time out, and repeat records
+	m.add("java", javaInstance, "classic")
+	m.add("java-consumer", javaInstance, "consumer")
+	m.add("librdkafka", defaultLibrdkafkaInstance, "classic")
+	m.add("librdkafka-consumer", defaultLibrdkafkaInstance, "consumer")
+	m.add("franz-go", defaultFranzInstance, "")
+	m.add("sarama", defaultSaramaInstance, "")
+	m.add("kafkajs", scriptInstance(nodeProgram("kafkajs_instance.js")), "")
+	m.add("kafka-python", scriptInstance(pythonProgram("kafka_python_instance.py")), "")
+	for _, a := range m.apps {
+		m.commitStart(a)
+	}
+	m.start()
+
+	m.moveToTarget(*linkWait)
+	m.moveBack()
+	m.moveToTarget(0)
+	m.promote()
+	m.awaitProgress()
+
+	for _, a := range m.apps {
+		m.finish(a)
+		a.wantStored(m.target)
+	}
+	m.target.wantCleanLogs()
+}
+
+// rollingMove has the clusters and the applications of a test. The source's await notices the failure of any client.
 type rollingMove struct {
 	source, target *site
 	apps           []*movingApp
+	sendPause      time.Duration // after each batch of an instance
 }
 
 // movingApp produces to the topic of its name, and consumes it with the group of that name.
 type movingApp struct {
 	name, strategy string
 	launch         instanceStarter
-	ledgers        map[*site]*ledger
+	ledgers        map[*site]*ledger // of its latest stay at each site
+	stays          []*ledger
 	running        [2]*instance
 	instances      []*instance // also the stopped ones
 }
 
 func (m *rollingMove) add(name string, launch instanceStarter, strategy string) {
 	m.source.create(groupPartitions, nil, name)
-	ledgers := map[*site]*ledger{m.source: newLedger(), m.target: newLedger()}
-	m.apps = append(m.apps, &movingApp{name: name, strategy: strategy, launch: launch, ledgers: ledgers})
+	m.apps = append(m.apps, &movingApp{name: name, strategy: strategy, launch: launch, ledgers: map[*site]*ledger{}})
+}
+
+// start runs the applications at the source, and mirrors their topics.
+func (m *rollingMove) start() {
+	m.restart(0, m.source, m.apps...)
+	m.restart(1, m.source, m.apps...)
+	m.target.link("create", "--source", m.source.addr, "--topics", ".*", "--forward", ".*")
+	for _, a := range m.apps {
+		m.target.awaitCopy(m.source, a.name)
+	}
 }
 
 func (m *rollingMove) run(returning *movingApp, staying []*movingApp) {
 	source, target := m.source, m.target
-	m.restart(0, source, m.apps...)
-	m.restart(1, source, m.apps...)
-	target.link("create", "--source", source.addr, "--topics", ".*", "--forward", ".*")
-	for _, a := range m.apps {
-		target.awaitCopy(source, a.name)
-	}
+	m.start()
 
 	m.restart(0, target, m.apps...)
 	for _, a := range m.apps {
 		m.awaitWaiting(a)
 	}
 	m.killAndRestart(0, source, target)
-	for _, a := range m.apps {
-		if n := a.ledgers[target].changesOf(a.running[0].name); n > 0 {
-			source.t.Fatalf("%s has got partitions at the target while it has a member at the source", a.name)
-		}
-	}
+	m.wantNoPartitionsAtTarget()
 	m.restart(1, target, m.apps...)
 	for _, a := range m.apps {
 		m.wantResumed(a)
@@ -90,6 +131,9 @@ func (m *rollingMove) run(returning *movingApp, staying []*movingApp) {
 
 	for _, a := range m.apps {
 		m.finish(a)
+		for _, stay := range a.stays {
+			stay.checkOwners(source.t)
+		}
 	}
 	returning.wantStored(source)
 	for _, a := range staying {
@@ -103,6 +147,78 @@ func (m *rollingMove) run(returning *movingApp, staying []*movingApp) {
 	target.wantCleanLogs()
 }
 
+// moveToTarget restarts all applications at the target, with a pause between their two instances.
+func (m *rollingMove) moveToTarget(pause time.Duration) {
+	m.restart(0, m.target, m.apps...)
+	for _, a := range m.apps {
+		m.awaitWaiting(a)
+	}
+	for end := time.Now().Add(pause); time.Now().Before(end); time.Sleep(time.Second) {
+		m.awaitProgress()
+	}
+	// The link replaces no offset that a member has committed at the target.
+	committed := m.awaitCommitted(m.source, m.target)
+	m.wantNoPartitionsAtTarget()
+	m.restart(1, m.target, m.apps...)
+	m.wantNoRepeats(m.target, committed)
+}
+
+// moveBack restarts all applications at the source, which does not make members wait.
+func (m *rollingMove) moveBack() {
+	committed := m.awaitCommitted(m.source)
+	m.restart(0, m.source, m.apps...)
+	m.restart(1, m.source, m.apps...)
+	m.wantNoRepeats(m.source, committed)
+}
+
+// commitStart gives a group its first offsets, because most clients would begin at the end.
+func (m *rollingMove) commitStart(a *movingApp) {
+	var start kadm.Offsets
+	for p := range int32(groupPartitions) {
+		start.AddOffset(a.name, p, 0, -1)
+	}
+	m.source.await("the first offsets of "+a.name, func() error { return m.source.admin.CommitAllOffsets(m.source.ctx, a.name, start) })
+}
+
+// awaitCommitted waits until the offsets of all groups at some sites have reached the present ends of their topics, and returns these.
+func (m *rollingMove) awaitCommitted(sites ...*site) map[topicPartition]int64 {
+	ends := map[topicPartition]int64{}
+	for _, a := range m.apps {
+		maps.Copy(ends, m.source.offsets(logEnds, a.name))
+	}
+	for _, s := range sites {
+		for p, end := range ends {
+			m.source.await("the offsets of "+p.topic+" at "+s.addr, func() error {
+				offsets, err := s.admin.FetchOffsets(s.ctx, p.topic)
+				if at := offsets[p.topic][p.partition].At; err == nil && at < end {
+					err = fmt.Errorf("partition %d is at %d, want %d", p.partition, at, end)
+				}
+				return err
+			})
+		}
+	}
+	return ends
+}
+
+// wantNoRepeats checks that the groups have got no record at a site that they had committed before they came.
+func (m *rollingMove) wantNoRepeats(at *site, committed map[topicPartition]int64) {
+	for _, a := range m.apps {
+		for p := range int32(groupPartitions) {
+			if first, want := slices.Min(a.ledgers[at].offsetsOf(p)), committed[topicPartition{a.name, p}]; first < want {
+				at.t.Errorf("%s begins partition %d at offset %d, but had committed %d", a.name, p, first, want)
+			}
+		}
+	}
+}
+
+func (m *rollingMove) wantNoPartitionsAtTarget() {
+	for _, a := range m.apps {
+		if a.ledgers[m.target].changesOf(a.running[0].name) > 0 {
+			m.source.t.Fatalf("%s has got partitions at the target while it has a member at the source", a.name)
+		}
+	}
+}
+
 // restart replaces one instance of each application with a new one at a site.
 func (m *rollingMove) restart(slot int, at *site, apps ...*movingApp) {
 	for _, a := range apps {
@@ -110,12 +226,19 @@ func (m *rollingMove) restart(slot int, at *site, apps ...*movingApp) {
 			m.flush(old)
 			old.close()
 		}
+		if !slices.ContainsFunc(a.live(), func(in *instance) bool { return in.at == at }) {
+			a.ledgers[at] = newLedger()
+			a.stays = append(a.stays, a.ledgers[at])
+		}
 		in := &instance{at: at, watcher: m.source, memberOptions: memberOptions{
 			addr: at.addr, topic: a.name, group: a.name, strategy: a.strategy, ledger: a.ledgers[at],
 			name: fmt.Sprint(a.name, "-", len(a.instances)),
 		}}
 		in.send, in.close = a.launch(at.t, in)
-		in.stopSending = m.source.repeat(in.name, in.sendNext)
+		in.stopSending = m.source.repeat(in.name, func(context.Context) error {
+			defer time.Sleep(m.sendPause)
+			return in.sendNext()
+		})
 		a.running[slot], a.instances = in, append(a.instances, in)
 	}
 	m.awaitProgress()
@@ -231,7 +354,10 @@ func (m *rollingMove) awaitDelivered(a *movingApp) {
 	for p := range int32(groupPartitions) {
 		acked := a.acked(p)
 		m.source.await("the group "+a.name, func() error {
-			got := slices.Concat(a.ledgers[m.source].offsetsOf(p), a.ledgers[m.target].offsetsOf(p))
+			var got []int64
+			for _, stay := range a.stays {
+				got = append(got, stay.offsetsOf(p)...)
+			}
 			slices.Sort(got)
 			for _, r := range acked {
 				if _, found := slices.BinarySearch(got, r.offset); !found {
@@ -258,9 +384,6 @@ func (m *rollingMove) finish(a *movingApp) {
 	m.awaitDelivered(a)
 	for _, in := range a.running {
 		in.close()
-	}
-	for s, book := range a.ledgers {
-		book.checkOwners(s.t)
 	}
 }
 
@@ -302,7 +425,7 @@ func (a *movingApp) wantStored(s *site) {
 	}
 }
 
-// instance is an idempotent producer and a member of its application's group.
+// instance is a producer and a member of its application's group.
 type instance struct {
 	memberOptions
 	at, watcher        *site // the watcher's await gives up if the instance fails
@@ -327,7 +450,7 @@ type sender func(partition int32, value string) error
 type instanceStarter func(t *testing.T, in *instance) (send sender, stop func())
 
 // sendNext sends a numbered batch of records to the next partition.
-func (in *instance) sendNext(context.Context) (err error) {
+func (in *instance) sendNext() (err error) {
 	const batch = 3
 	in.mu.Lock()
 	partition := in.turn % groupPartitions
@@ -361,65 +484,4 @@ func (in *instance) state() (sent [groupPartitions]int, acked [groupPartitions][
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.sent, in.acked
-}
-
-func franzInstance(t *testing.T, in *instance) (sender, func()) {
-	client, member := in.at.producer(kgo.RecordPartitioner(kgo.ManualPartitioner())), franzJoin(t, in.memberOptions)
-	return func(partition int32, value string) error {
-		next := &kgo.Record{Topic: in.topic, Partition: partition, Value: []byte(value)}
-		client.Produce(t.Context(), next, func(r *kgo.Record, err error) { in.ack(r.Partition, r.Offset, r.Value, err) })
-		return nil
-	}, func() { client.Close(); member.close() }
-}
-
-func librdkafkaInstance(t *testing.T, in *instance) (sender, func()) {
-	producer, err := kafka.NewProducer(rdConfig(in.addr, "enable.idempotence", true, "message.timeout.ms", 0))
-	in.at.must(err)
-	t.Cleanup(producer.Close)
-	go func() {
-		for event := range producer.Events() {
-			if m, ok := event.(*kafka.Message); ok {
-				in.ack(m.TopicPartition.Partition, int64(m.TopicPartition.Offset), m.Value, m.TopicPartition.Error)
-			}
-		}
-	}()
-	member := librdkafkaJoin(t, in.memberOptions)
-	return func(partition int32, value string) error {
-		to := kafka.TopicPartition{Topic: &in.topic, Partition: partition}
-		return producer.Produce(&kafka.Message{TopicPartition: to, Value: []byte(value)}, nil)
-	}, func() { producer.Close(); member.close() }
-}
-
-// javaInstance runs JavaInstance.java. Its strategy is a group.protocol.
-func javaInstance(t *testing.T, in *instance) (sender, func()) {
-	cmd := javaTools(t).Start(t.Context(), "JavaInstance", in.addr, in.topic, in.group, in.strategy)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	stdin, err := cmd.StdinPipe()
-	in.at.must(err)
-	stdout, err := cmd.StdoutPipe()
-	in.at.must(err, cmd.Start())
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait) // it is killed with the test's context
-	running.Go(func() {
-		parseEvents(t, stdout, func(e event) {
-			switch e.Name {
-			case "acked":
-				in.ack(e.Partition, e.Offset, []byte(e.Value), nil)
-			case "assigned":
-				in.ledger.assigned(in.name, -1, []int32{e.Partition})
-			case "revoked":
-				in.ledger.revoked(in.name, []int32{e.Partition})
-			case "delivered":
-				in.ledger.delivered(in.name, e.Partition, e.Offset)
-			}
-		})
-		if err := cmd.Wait(); err != nil {
-			in.fail(fmt.Errorf("%w\n%s", err, &stderr))
-		}
-	})
-	return func(partition int32, value string) error {
-		_, err := fmt.Fprintln(stdin, partition, value)
-		return err
-	}, func() { in.at.must(stdin.Close()); running.Wait() }
 }
