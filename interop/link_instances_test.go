@@ -137,14 +137,24 @@ func defaultLibrdkafkaInstance(t *testing.T, in *instance) (sender, func()) {
 		}
 		return nil
 	}))
-	return send, pollUntilStopped(t, func() { closeProducer(); consumer.Close() }, func(context.Context) {
+	poll := func(context.Context) {
 		switch event := consumer.Poll(100).(type) {
 		case *kafka.Message:
 			in.ledger.delivered(in.name, event.TopicPartition.Partition, int64(event.TopicPartition.Offset))
 		case kafka.Error:
 			in.fail(event)
 		}
-	})
+	}
+	closeClients := func() {
+		closeProducer()
+		// The Go binding's Close polls, and drops the records that it gets, whose offsets are then committed.
+		in.at.must(consumer.Unsubscribe())
+		for owned, _ := consumer.Assignment(); len(owned) > 0 && t.Context().Err() == nil; owned, _ = consumer.Assignment() {
+			poll(t.Context())
+		}
+		consumer.Close()
+	}
+	return send, pollUntilStopped(t, closeClients, poll)
 }
 
 func defaultSaramaInstance(t *testing.T, in *instance) (sender, func()) {
