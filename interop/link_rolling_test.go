@@ -156,7 +156,7 @@ func (m *rollingMove) moveToTarget(pause time.Duration) {
 	for end := time.Now().Add(pause); time.Now().Before(end); time.Sleep(time.Second) {
 		m.awaitProgress()
 	}
-	// The link replaces no offset that a member has committed at the target.
+	// The target's offsets follow the source's only while no member reads there.
 	committed := m.awaitCommitted(m.source, m.target)
 	m.wantNoPartitionsAtTarget()
 	m.restart(1, m.target, m.apps...)
@@ -278,20 +278,15 @@ func (m *rollingMove) awaitWaiting(a *movingApp) {
 	})
 }
 
-// wantResumed checks that a group has begun at the target exactly at its last offsets of the source.
+// wantResumed checks that a group has begun at the target exactly where it has stopped at the source. The source's offsets do not
+// tell, because the link copies the later commits there.
 func (m *rollingMove) wantResumed(a *movingApp) {
-	m.source.await("the last offsets of "+a.name, func() error {
-		last, err := m.source.admin.FetchOffsets(m.source.ctx, a.name)
-		if err = errors.Join(err, last.Error()); err != nil {
-			return err
+	for p := range int32(groupPartitions) {
+		first, last := slices.Min(a.ledgers[m.target].offsetsOf(p)), slices.Max(a.ledgers[m.source].offsetsOf(p))
+		if first != last+1 {
+			m.source.t.Errorf("%s begins partition %d at offset %d, but has stopped after %d at the source", a.name, p, first, last)
 		}
-		for p := range int32(groupPartitions) {
-			if first, want := slices.Min(a.ledgers[m.target].offsetsOf(p)), last[a.name][p].At; first != want {
-				m.source.t.Errorf("%s begins partition %d at offset %d, but has committed %d at the source", a.name, p, first, want)
-			}
-		}
-		return nil
-	})
+	}
 }
 
 // promote repeats the command if it refuses only because a mirror or the source was slow, as it tells the operator to do.
