@@ -69,7 +69,7 @@ var _ kmsg.TimeoutRequest = linkRequest{}
 func (linkRequest) Timeout() int32   { return int32(operations.LinkTimeout / time.Millisecond) }
 func (linkRequest) SetTimeout(int32) {}
 
-// WhyMembersWait says why a cluster link has lately kept members from joining a group, or returns "".
+// WhyMembersWait says why the members of a group have lately waited for a cluster link, or returns "".
 func WhyMembersWait(ctx context.Context, cl kmsg.Requestor, group string) (string, error) {
 	resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{group}}).RequestWith(ctx, cl)
 	if err != nil || len(resp.Groups) == 0 {

@@ -52,3 +52,43 @@ func TestHalfCloseWithFullSocket(t *testing.T) {
 		})
 	}
 }
+
+type oneWayPeer bool
+
+func (p oneWayPeer) SendsOneWay() bool { return bool(p) }
+
+func TestGraceSparesTheRequestsOfAOneWayPeer(t *testing.T) {
+	for _, oneWay := range []bool{false, true} {
+		eachTransport(t, func(t *testing.T, b transport) {
+			requests := make(chan *Request, 2)
+			s := serve(t, b, Config{}, &testHandler{request: func(r *Request) {
+				r.Conn().Attachment = oneWayPeer(oneWay)
+				r.Keep()
+				r.Hold()
+				requests <- r
+			}})
+			c, l := s.dial(), s.loops[0]
+			c.send([]byte("first"))
+			c.send([]byte("second"))
+			c.endWrites()
+			first := wait(t, requests)
+			eventually(t, "the grace has begun", func() (ok bool) {
+				onLoop(t, l, func() { ok = first.Conn().grace != nil })
+				return ok
+			})
+			onLoop(t, l, func() {
+				first.Conn().grace.Stop()
+				first.Conn().endGrace()
+				if first.Conn().Closed() == oneWay {
+					t.Errorf("one way: %t, closed: %t", oneWay, first.Conn().Closed())
+				}
+				first.NoResponse()
+			})
+			if oneWay {
+				second := wait(t, requests)
+				onLoop(t, l, second.NoResponse)
+			}
+			c.expectEnd()
+		})
+	}
+}

@@ -112,8 +112,23 @@ func (c *Conn) holdsFiles() bool {
 // armGrace limits the remaining lifetime of a half-closed or finishing connection to halfCloseGrace.
 func (c *Conn) armGrace() {
 	if c.grace == nil {
-		c.grace = c.loop.After(halfCloseGrace, func() { c.Close(ErrHalfClosed) })
+		c.grace = c.loop.After(halfCloseGrace, c.endGrace)
 	}
+}
+
+// OneWay may be implemented by the value of Conn.Attachment.
+type OneWay interface {
+	// SendsOneWay reports whether the peer expects no responses. It may then have closed the connection before its requests are handled,
+	// and could not learn that they were dropped, so halfCloseGrace does not apply.
+	SendsOneWay() bool
+}
+
+func (c *Conn) endGrace() {
+	if peer, ok := c.Attachment.(OneWay); ok && !c.ending && !c.silent && peer.SendsOneWay() {
+		c.grace.Start(halfCloseGrace)
+		return
+	}
+	c.Close(ErrHalfClosed)
 }
 
 // watchFrame adds the connection to Loop.frames if it has an incomplete frame, and removes it

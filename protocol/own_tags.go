@@ -86,7 +86,7 @@ const (
 	TagShortOfCPU = 10_039
 	// TagUnavailable is in a BrokerHeartbeat request: see metadata.BrokerReport.Unavailable.
 	TagUnavailable = 10_042
-	// TagMembersWait is in a group of a DescribeGroups response, and is a sentence: why a cluster link lets no member join.
+	// TagMembersWait is in a group of a DescribeGroups response, and is a sentence: why its members wait for a cluster link.
 	TagMembersWait = 10_043
 	// TagUnmoved, in a group of an OffsetFetch request, is empty, and asks for the same tag in each partition of the response. That is an
 	// int64: for how many milliseconds, at least, the group has had the offset.

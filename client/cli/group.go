@@ -151,7 +151,7 @@ type groupDescription struct {
 	Lag int64 `json:"lag"`
 	// LagSeconds is the maximum over the partitions, null if none is known.
 	LagSeconds *float64 `json:"lag_seconds"`
-	// Waiting says why a cluster link lets no member join.
+	// Waiting says why its members wait for a cluster link.
 	Waiting string `json:"waiting,omitempty"`
 	lagGaps
 }

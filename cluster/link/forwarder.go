@@ -1,6 +1,7 @@
 package link
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -69,8 +70,9 @@ type Batch struct {
 type Outcome struct {
 	Info engine.AppendInfo
 	Err  *protocol.Error
-	// RecordErrors goes with Err. A message may be empty.
+	// RecordErrors goes with Err. A message may be empty. NotFirst means that Err stands for engine.ErrNotFirstBatch.
 	RecordErrors []recordbatch.RecordError
+	NotFirst     bool
 	// AtSource means that the offsets are the source's. The mirror may still lack them. If Err is set too, it is
 	// DUPLICATE_SEQUENCE_NUMBER, which the client may get only when the mirror has committed Info.LastOffset.
 	AtSource bool
@@ -165,7 +167,7 @@ func (m *Manager) dispatch(b *Batch) {
 	}
 }
 
-// sendWithinQuota sends a batch, holds it until the source's quota allows that, or refuses it if that would be too late.
+// sendWithinQuota sends a batch, holds it until the source's quota allows that, or refuses it when it is too late.
 func (m *Manager) sendWithinQuota(b *Batch, p *partition) {
 	now := m.now()
 	b.quota = &b.link.outboxOf(p).quota
@@ -176,7 +178,8 @@ func (m *Manager) sendWithinQuota(b *Batch, p *partition) {
 	}
 	b.waited = now.Sub(b.request.began)
 	m.hold(b)
-	if now.Add(b.quota.pause(now)).After(b.request.sendBy) {
+	if now.After(b.request.sendBy) { // no sooner, because a promotion may end the wait, and some clients retry only five times
+		b.quota.refusedAt = now
 		b.answer(failure(errOverQuota)) // the next dispatch frees it, and unblocks the quota
 	}
 }
@@ -212,6 +215,7 @@ func (m *Manager) appendHere(b *Batch) {
 		outcome := Outcome{Info: info}
 		if err != nil {
 			outcome = failure(replica.KafkaError(err))
+			outcome.NotFirst = errors.Is(err, engine.ErrNotFirstBatch)
 		}
 		m.post(func() { b.end(outcome) })
 	})

@@ -127,6 +127,9 @@ func (l *link) configure(to metadata.Link) {
 		if l.source != nil {
 			l.source.close()
 		}
+		for _, box := range l.outboxes {
+			box.quota.forget()
+		}
 		l.source = newSource(l.m, func() (*Connection, error) { return l.m.cfg.Connect(to.Name, &to.Settings, to.SourceCluster) })
 	}
 	l.Link, l.described = to, time.Time{}

@@ -85,7 +85,9 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 		now, nowMs := m.now(), m.nowMs()
 		for _, p := range l.led {
 			l.inspect(p)
-			resp.Progress = append(resp.Progress, p.progress(now, nowMs))
+			own := p.progress(now, nowMs)
+			own.OverQuota = p.of.forwards && l.outboxOf(p).quota.holdsBack(now)
+			resp.Progress = append(resp.Progress, own)
 		}
 		resp.Traffic = m.traffic(l)
 		resp.Returns = l.returns.report(now)

@@ -122,6 +122,8 @@ type progress struct {
 	QuietMs int64 `json:"quiet_ms"`
 	Drained bool  `json:"drained,omitempty"`
 	Denied  bool  `json:"denied,omitempty"`
+	// OverQuota is produceQuota.holdsBack for its leader at the source.
+	OverQuota bool `json:"over_quota,omitempty"`
 	// Recent is nil if it is unknown, as in a report of release 0.9.
 	Recent *operations.RecentTraffic `json:"recent,omitempty"`
 }

@@ -19,6 +19,8 @@ type produceQuota struct {
 	window, inFlight int
 	// last is the client request of the last admitted batch. Its other batches may follow, because Kafka takes a request as a whole.
 	last *forwardRequest
+	// refusedAt is when a batch has last waited in vain.
+	refusedAt time.Time
 	// blocked is set once a batch waits, so that no later one overtakes it. Clear it before the waiting batches ask again.
 	blocked bool
 }
@@ -52,8 +54,16 @@ func (q *produceQuota) responded(bytes int, throttle time.Duration, now time.Tim
 	}
 }
 
+// forget ends a pause, because the operator may have raised the quota. Otherwise the next response begins another.
+func (q *produceQuota) forget() { q.pausedUntil = time.Time{} }
+
 // pause returns how long the source still forbids requests.
 func (q *produceQuota) pause(now time.Time) time.Duration { return max(0, q.pausedUntil.Sub(now)) }
+
+// holdsBack reports whether the quota does more than slow the producers.
+func (q *produceQuota) holdsBack(now time.Time) bool {
+	return q.pause(now) > maxForwardLag || now.Sub(q.refusedAt).Abs() < maxForwardTimeout
+}
 
 // Throttle says how the quotas of the source slow a producer.
 type Throttle struct {

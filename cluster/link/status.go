@@ -85,7 +85,7 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 		s.Returned = &operations.ReturnedOffsets{Groups: len(v.returns.Groups), OffsetsMs: v.returns.AgeMs}
 		s.NotCopied = concat(v.returns.Failures, s.NotCopied)
 	}
-	var stopped, waiting, stuck, denied int
+	var stopped, waiting, stuck, denied, overQuota int
 	for _, m := range l.mirrors {
 		described := l.mirrorStatus(v, m)
 		switch {
@@ -99,6 +99,9 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 			if !v.all([]*mirror{m}, func(_ *mirror, _ int, own progress) bool { return !own.Denied }) {
 				described.Problem = cmp.Or(described.Problem, deniesWrite)
 				denied++
+			}
+			if !v.all([]*mirror{m}, func(_ *mirror, _ int, own progress) bool { return !own.OverQuota }) {
+				overQuota++
 			}
 		case m.ReadOnly() && l.m.nowMs() > inMs(m.StoppedMs, time.Minute):
 			stuck++
@@ -119,6 +122,8 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 	problem(stopped > 0, "copying has stopped in %s", english.Plural(stopped, "topic", ""))
 	problem(waiting > 0, "copying is interrupted in %s", english.Plural(waiting, "topic", ""))
 	problem(denied > 0, "the source denies the forwarded records of %s", english.Plural(denied, "topic", ""))
+	problem(overQuota > 0, "a quota of the source holds back the forwarded records of %s: raise it, then pause and resume the link",
+		english.Plural(overQuota, "topic", ""))
 	problem(s.Returned != nil && v.returns.Failures.Total > 0, "the offsets of %s are not copied back to the source",
 		english.Plural(v.returns.Failures.Total, "group", ""))
 	problem(stuck > 0, "the promotion of %s waits for replicas", english.Plural(stuck, "topic", ""))

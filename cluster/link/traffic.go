@@ -10,7 +10,7 @@ import (
 const (
 	// A rate covers between one and two ratePeriods, and is unknown until it covers minRatePeriod.
 	ratePeriod, minRatePeriod = 5 * time.Second, time.Second
-	// maxWatchGap is the longest time without news from the source after which the age of a record is still known.
+	// maxWatchGap is the longest time without news from the source after which the rates are still known.
 	maxWatchGap = 5 * time.Second
 	// doubtPeriod is how long a forwarded batch without a response is expected to take to appear.
 	doubtPeriod = 2 * time.Second
@@ -27,11 +27,12 @@ type tally struct {
 }
 
 // watch is what one leader can tell the operator about the recent records of a partition. It is zero until it begins. If it cannot
-// tell whether or when a direct record has arrived, it begins again, so that it claims neither a record nor a time without one.
+// tell whether a record is a direct one, it begins again, so that it claims neither a record nor a time without one.
 type watch struct {
 	// from is the source's end when forwarding began.
 	from int64
-	// since is when it last began. lastDirect is when it last found a direct record after that, or zero.
+	// since is when it last began. lastDirect is when it last found a direct record after that, or zero. After a gap, the record
+	// may be older: that errs on the safe side of a promotion.
 	since, lastDirect time.Time
 	// Until doubtUntil, an offset that seems direct may be a forwarded one whose response this leader has not got.
 	doubtUntil time.Time
@@ -54,7 +55,7 @@ func (w *watch) note(forwarded, direct int64, now time.Time) {
 		return
 	}
 	gap := now.Sub(w.latest.at) > maxWatchGap
-	unsure := direct > 0 && (gap || now.Before(w.doubtUntil))
+	unsure := direct > 0 && now.Before(w.doubtUntil)
 	w.latest = tally{now, w.latest.forwarded + forwarded, w.latest.direct + direct}
 	switch {
 	case unsure:

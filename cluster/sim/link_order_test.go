@@ -107,6 +107,22 @@ func TestHeldBatchDoesNotOvertakeTheFirst(t *testing.T) {
 	})
 }
 
+// The source has accepted the first batch, which the cut loses. The second has failed on the same connection before.
+func TestFirstBatchStaysFirstAfterAFailureOfTheSecond(t *testing.T) {
+	t.Parallel()
+	s := forwardingSite()
+	s.run(t, func() {
+		p := s.newPipeline()
+		s.severAll()
+		p.expect(1, protocol.RequestTimedOut)
+		s.failOver()
+		s.target.run(promptly, nil)
+		p.expect(1, protocol.NotEnoughReplicas)
+		p.expect(0, protocol.None)
+		p.expect(1, protocol.None)
+	})
+}
+
 // The retry of the first batch fails for a reason that has nothing to do with the link.
 func TestFirstBatchStaysFirstIfItFailsAgain(t *testing.T) {
 	t.Parallel()

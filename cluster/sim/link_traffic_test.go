@@ -79,9 +79,10 @@ func TestStatusShowsRecentTraffic(t *testing.T) {
 		if r := s.traffic().Recent; r != nil {
 			w.failf("without the source, the recent traffic is %+v", r)
 		}
-		began = w.Now()
 		s.heal()
 		w.expect("the traffic stays unknown", func() string { return unless(s.traffic().Recent != nil) })
-		s.expectNoneWatched("after an outage", w.Now().Sub(began))
+		if r := s.traffic().Recent; r.LastDirectMs == operations.Unknown || r.DirectRate > 0 {
+			w.failf("after an outage with direct records, the recent traffic is %+v", r)
+		}
 	})
 }

@@ -125,10 +125,11 @@ func TestSourcesQuotaHoldsBackAllProducers(t *testing.T) {
 	for _, want := range []protocol.ErrorCode{protocol.None, protocol.NotEnoughReplicas} {
 		resp := newSequence(t, source.target).exchange(0)
 		code, throttle := protocol.ErrorCode(resp.Topics[0].Partitions[0].ErrorCode), time.Duration(resp.ThrottleMillis)*time.Millisecond
-		if code != want || throttle < pause/2 || throttle > 2*pause {
-			t.Fatalf("%s with a throttle time of %v, want %s and about %v", code, throttle, want, pause)
+		if code != want || throttle != 10*time.Second { // a longer one would outlast a promotion
+			t.Fatalf("%s with a throttle time of %v, want %s and 10 s", code, throttle, want)
 		}
 	}
+	u.contains(exitOK, "link status prod", "a quota of the source holds back the forwarded records of 1 topic")
 
 	// Without acks, a refusal would lose the record. It waits, and holds up neither the copy nor the promotion.
 	unacknowledged := clientOf(t, source.target, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.NoAck()))

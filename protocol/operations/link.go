@@ -206,8 +206,8 @@ type RecentTraffic struct {
 	// The rates are records per second over the last five to ten seconds, or Unknown.
 	ForwardedRate float64 `json:"forwarded_per_second"`
 	DirectRate    float64 `json:"direct_per_second"`
-	// WatchedMs is for how long all partitions have been watched. LastDirectMs is the age of the last direct record, or Unknown
-	// if there was none in that time.
+	// WatchedMs is for how long all partitions have been watched. LastDirectMs is how long ago the link last found a direct
+	// record, or Unknown if there was none in that time.
 	WatchedMs    int64 `json:"watched_ms"`
 	LastDirectMs int64 `json:"last_direct_ms"`
 }

@@ -86,3 +86,6 @@ func (f *connHandler) takeThrottled(k *conn) *netio.Request {
 	f.throttled.Add(-1)
 	return nr
 }
+
+// SendsOneWay implements netio.OneWay.
+func (k *conn) SendsOneWay() bool { return k.client.OneWay.Load() }

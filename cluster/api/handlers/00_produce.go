@@ -304,7 +304,7 @@ func (d *delayedProduce) appendInOrder(p *replica.Partition, where position, rec
 		order.settle(p, records)
 	case err == nil:
 	case d.schemas.Failed(err), errors.Is(err, engine.ErrNotFirstBatch), forwards && protocol.CodeOf(err).Retriable():
-		order.postpone(p, records)
+		order.postpone(p, records, errors.Is(err, engine.ErrNotFirstBatch))
 	}
 	return info, err
 }

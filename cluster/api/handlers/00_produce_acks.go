@@ -40,6 +40,9 @@ func (d *delayedProduce) finish() {
 		return
 	}
 	d.markReusable()
+	if d.r.Pause() > 0 {
+		d.r.Client.OneWay.Store(true)
+	}
 	d.r.NoResponse()
 }
 

@@ -18,6 +18,9 @@ import (
 // and make the mirror lag even more.
 const maxMirrorWait = 2 * time.Second
 
+// maxSourcePause limits the throttle time from a source's quota. A client spends the rest waiting in the link, which a promotion ends.
+const maxSourcePause = 10 * time.Second
+
 var errForwardsNoTxn = protocol.Errorf(protocol.PolicyViolation,
 	"The topic is a mirror of a cluster link, which forwards no transactions. Write to the source cluster until kserver link promote.")
 
@@ -64,6 +67,7 @@ func (d *delayedProduce) awaitLink() {
 	timeout := time.Duration(d.req.TimeoutMs) * time.Millisecond
 	if d.req.Acks == 0 {
 		timeout = link.NoTimeout
+		d.r.Client.OneWay.Store(true)
 	}
 	d.b.Links.Forward(batches, timeout, func(left time.Duration, throttle link.Throttle) {
 		d.r.Post(func() {
@@ -78,8 +82,9 @@ func (d *delayedProduce) awaitLink() {
 // throttleBySource slows the client as the source's quota would (KIP-219). The response also counts the time that the request has
 // waited: a client then pauses by itself instead of waiting in the link, and Java extends the timeouts of its other requests. Loop only.
 func (d *delayedProduce) throttleBySource(t link.Throttle) {
-	d.r.use.pause = max(d.r.use.pause, t.Pause)
-	d.resp.ThrottleMillis = int32((t.Pause + t.Waited).Milliseconds())
+	pause := min(t.Pause, maxSourcePause)
+	d.r.use.pause = max(d.r.use.pause, pause)
+	d.resp.ThrottleMillis = int32(min(pause+t.Waited, maxSourcePause).Milliseconds())
 }
 
 // takeForwarded puts the link's results into the response. Loop only.
@@ -91,7 +96,7 @@ func (d *delayedProduce) takeForwarded() {
 		if f.Err == nil || !f.Err.Code.Retriable() {
 			order.settle(f.Partition, f.Records)
 		} else {
-			order.postpone(f.Partition, f.Records)
+			order.postpone(f.Partition, f.Records, f.NotFirst)
 		}
 		if f.Err != nil {
 			topic, _ := d.b.Replicas.TopicByID(f.Partition.TopicID())

@@ -18,7 +18,13 @@ import (
 // same batch comes next, no earlier one is left, and the log has only forgotten the producer.
 //
 // It serves one connection, and is not safe for concurrent use. It has at most one batch for each partition.
-type produceOrder map[metadata.PartitionID]sequenced
+type produceOrder map[metadata.PartitionID]postponed
+
+// postponed is a batch that its producer must send again. notFirst means that it was refused with engine.ErrNotFirstBatch.
+type postponed struct {
+	sequenced
+	notFirst bool
+}
 
 // sequenced identifies a batch.
 type sequenced struct {
@@ -58,22 +64,23 @@ func (o *produceOrder) overtakes(p *replica.Partition, records []byte) bool {
 	}
 	id, this, _ := identify(p, records)
 	first, waits := (*o)[id]
-	return waits && this.follows(first)
+	return waits && this.follows(first.sequenced)
 }
 
-// mayFollowLostBatch reports whether records are from a producer that a link can have forwarded, and are not the batch to send again.
+// mayFollowLostBatch reports whether records are from a producer that a link can have forwarded, and were not refused for
+// that. Any other failure proves nothing: the source may have accepted the earlier batch, which the failover has then cut off.
 func (o *produceOrder) mayFollowLostBatch(p *replica.Partition, records []byte) bool {
 	id, this, ok := identify(p, records)
-	return ok && this.writer.producerID >= recordbatch.FirstUniqueProducerID && this != (*o)[id]
+	return ok && this.writer.producerID >= recordbatch.FirstUniqueProducerID && (*o)[id] != postponed{this, true}
 }
 
 // postpone notes that the producer must send records again.
-func (o *produceOrder) postpone(p *replica.Partition, records []byte) {
+func (o *produceOrder) postpone(p *replica.Partition, records []byte, notFirst bool) {
 	if id, this, ok := identify(p, records); ok {
 		if *o == nil {
 			*o = produceOrder{}
 		}
-		(*o)[id] = this
+		(*o)[id] = postponed{this, notFirst}
 	}
 }
 
@@ -84,7 +91,7 @@ func (o *produceOrder) postponeIfEarlier(p *replica.Partition, records []byte) {
 	}
 	id, this, ok := identify(p, records)
 	if first, waits := (*o)[id]; ok && waits && first.follows(this) {
-		(*o)[id] = this
+		(*o)[id] = postponed{sequenced: this}
 	}
 }
 
@@ -94,7 +101,7 @@ func (o *produceOrder) settle(p *replica.Partition, records []byte) {
 		return
 	}
 	id, this, ok := identify(p, records)
-	if first := (*o)[id]; ok && (this == first || this.writer != first.writer) {
+	if first := (*o)[id]; ok && (this == first.sequenced || this.writer != first.writer) {
 		delete(*o, id)
 	}
 }

@@ -83,6 +83,8 @@ type Client struct {
 	Telemetry atomic.Bool
 	// Shares is set if the share manager must be notified when the connection closes.
 	Shares atomic.Bool
+	// OneWay is set once a quota or a cluster link may have delayed a Produce request with acks=0; see netio.OneWay.
+	OneWay atomic.Bool
 	// groups tells a reset of offsets from a consumer's commit; see commitObserver.
 	groups groupUse
 	// Usage counts the load of the connection. Loop only.
