@@ -6,9 +6,9 @@ import "slices"
 
 // applicant is what this cluster knows about a group with a member that wants to begin reading mirrors.
 type applicant struct {
-	// topics has those mirrors, and lacksOwn means that the group has not committed here in all of them.
+	// topics has those mirrors, and wantsNew means that one of them is too new to have a copy of the group's offsets.
 	topics   map[string]bool
-	lacksOwn bool
+	wantsNew bool
 	// moved means that it has read any mirror here, hasCopy that the link has copied other offsets of it, and seen that the source
 	// has just had the group.
 	moved, hasCopy, seen bool
@@ -39,7 +39,7 @@ const (
 func (a applicant) wait(g groupState) string {
 	wants := func(topic string) bool { return a.topics[topic] }
 	inMove := a.seen || (a.hasCopy && a.forwards && !a.moved)
-	expectsOffsets := a.lacksOwn && (a.hasCopy || a.moved)
+	expectsOffsets := (a.hasCopy && !a.moved) || (a.wantsNew && a.moved)
 	// At a second site, a group may run beside the source's group of the same name.
 	independent := a.moved && !a.forwards && !slices.ContainsFunc(g.topics, wants)
 	switch {

@@ -36,7 +36,7 @@
 //  12. A forwarded producer has an id that no other cluster gives out, so the source and the promoted topic both know its retries.
 //  13. A group begins to read a mirror only when it has no member at the source, and its last offsets are copied. Only a group that
 //     is in the middle of a move waits for a source that is lost.
-//  14. While a mirror forwards, the source gets the offsets that groups commit here, unless they have members or have committed there.
+//  14. While a mirror forwards, the source gets the offsets that groups commit here, unless they have members or commit there.
 //     Members at the source take the mirror from those here. In doubt, the lower offset holds (group.Return).
 //
 // cursor.go, cursor_gaps.go and followers.go have rules 1 to 4, holdup.go rule 5, topics.go, acls.go and leftovers.go rule 6,

@@ -86,7 +86,7 @@ func scriptJoins(cases string) (text string) {
 	for line := range strings.SplitSeq(cases, "\n") {
 		has := func(word string) bool { return strings.Contains(line, word) }
 		a := applicant{
-			topics: map[string]bool{"wanted": true}, lacksOwn: !has("own-offsets"),
+			topics: map[string]bool{"wanted": true}, wantsNew: has("new-mirror"),
 			moved: has("moved"), hasCopy: has("has-copy"), seen: has("seen"), forwards: has("forwards"),
 		}
 		g := groupState{

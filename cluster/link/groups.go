@@ -261,6 +261,8 @@ func (s *snapshot) note(name string, result group.Copied) {
 		s.conflict(name, "it has older offsets of its own on this cluster"+advice)
 	case result.Own:
 		s.notice("", name, "it has consumed on this cluster, and keeps its own offsets: after a trial, it would skip what it has read")
+	case result.Repeats:
+		s.notice("", name, "the source does not tell which jobs past its start offsets it has finished, so it may repeat them here")
 	}
 }
 

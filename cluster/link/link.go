@@ -45,9 +45,11 @@ type link struct {
 	outboxes map[int32]*outbox // by broker of the source
 	// forwardBytes is the memory of the batches that wait for a hold or for the source.
 	forwardBytes int
-	joins        joins
-	returns      returns
-	sync         syncState // of the coordinator
+	// forwardsSinceMs is when this broker learned which mirrors forward.
+	forwardsSinceMs int64
+	joins           joins
+	returns         returns
+	sync            syncState // of the coordinator
 	// described is when syncTopics has last compared the settings of all mirrors. Zero makes that due.
 	described time.Time
 	// leftOut names, by topic, the settings of the source that its last comparison has not taken.
@@ -131,6 +133,9 @@ func (l *link) configure(to metadata.Link) {
 			box.quota.forget()
 		}
 		l.source = newSource(l.m, func() (*Connection, error) { return l.m.cfg.Connect(to.Name, &to.Settings, to.SourceCluster) })
+	}
+	if !slices.Equal(l.Settings.Forward, to.Settings.Forward) {
+		l.forwardsSinceMs = l.m.nowMs()
 	}
 	l.Link, l.described = to, time.Time{}
 	l.selects, _ = newSelection(&to.Settings) // checkSettings has accepted them

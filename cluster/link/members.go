@@ -25,6 +25,8 @@ const (
 	minJoinInterval = 500 * time.Millisecond
 	// answerLifetime is how long an answer that came too late for a join serves the member's next attempts.
 	answerLifetime = 2 * joinTimeout
+	// newMirrorAge is how long the link's coordinator may take to copy the first offsets in a new mirror.
+	newMirrorAge = 15 * time.Second
 	// waitLifetime is how long a group counts as waiting after a member's last attempt.
 	waitLifetime = 30 * time.Second
 )
@@ -126,7 +128,8 @@ func (l *link) newApplicant(wanted []string, here group.Presence) applicant {
 		_, own := slices.BinarySearch(here.Own, name)
 		// Only the source of a mirror that forwards can have a later offset than the group's own.
 		if m != nil && !read && (!own || m.forwards) {
-			a.topics[name], a.lacksOwn = true, a.lacksOwn || !own
+			a.topics[name] = true
+			a.wantsNew = a.wantsNew || (!own && l.m.nowMs() < inMs(m.SinceMs, newMirrorAge))
 		}
 	}
 	return a
@@ -147,6 +150,8 @@ func (l *link) whyWait(t *serial.Task, name string, a applicant) string {
 	g.why = a.wait(state)
 	if g.why == "" {
 		delete(l.joins.groups, name)
+		serial.Await(t, func(done func(protocol.ErrorCode)) { l.m.cfg.Groups.EndRecall(name, done) })
+		return ""
 	}
 	return g.why
 }
@@ -216,7 +221,7 @@ func (l *link) followGroups(t *serial.Task, names []string) map[string]groupStat
 	}
 	states := map[string]groupState{}
 	for _, g := range slices.Concat(s.beginners, s.groups) {
-		state := groupState{answered: true, atSource: true, active: l.source.hasMembers(t, g), topics: topicsOf(g.offsets)}
+		state := groupState{answered: true, atSource: true, active: l.source.mayRead(t, g, s.mirrors), topics: topicsOf(g.offsets)}
 		if !state.active {
 			state.outdated = l.outdatedTopics(t, s, g)
 		}

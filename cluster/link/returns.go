@@ -21,6 +21,8 @@ import (
 const (
 	// returnInterval is the shortest pause between two rounds.
 	returnInterval = time.Second
+	// maxIdleInterval is the longest time between two looks at the source's offsets of a group that is idle here.
+	maxIdleInterval = time.Minute
 	// returnOverdue is how long the rounds of a group may fail before the link has a problem.
 	returnOverdue = 30 * time.Second
 )
@@ -37,8 +39,11 @@ type movedGroup struct {
 	// broker is its coordinator at the source, if located is set.
 	broker  int32
 	located bool
-	// offer is the last one, or zero while the group is back at the source.
-	offer group.Offer
+	// offer is the last one. active means that the last round has found members at the source.
+	offer  group.Offer
+	active bool
+	// busyAt is when it last had members or an unsent offset here, and lookedAt when its last round began.
+	busyAt, lookedAt time.Time
 	// asOf is when the group last had the offsets that the source is known to have got, or zero.
 	asOf time.Time
 	// err is why the last round has failed. All rounds have since failingSince.
@@ -64,22 +69,36 @@ func (l *link) keepReturning(t *serial.Task) {
 	}
 }
 
-// listMovedGroups updates l.returns, and returns its groups by name.
-func (l *link) listMovedGroups(t *serial.Task, topics []string) (groups []*movedGroup) {
-	var found []group.Reading
-	var err error
-	if len(topics) > 0 {
-		found, err = l.m.readings(t, l.m.cfg.Groups.MovedGroups, topics)
+// listMovedGroups updates l.returns, and returns the groups that need a round, by name.
+func (l *link) listMovedGroups(t *serial.Task, topics []string) (due []*movedGroup) {
+	if len(topics) == 0 {
+		l.returns = returns{}
+		return nil
+	}
+	now, isBusy := l.m.now(), map[string]bool{}
+	found, err := l.m.readings(t, l.m.cfg.Groups.MovedGroups, topics)
+	busy, busyErr := l.m.readings(t, l.m.cfg.Groups.BusyGroups, topics)
+	for _, r := range busy {
+		isBusy[r.Group] = true
 	}
 	before := l.returns.groups
-	l.returns = returns{groups: map[string]*movedGroup{}, listed: err == nil}
+	l.returns = returns{groups: map[string]*movedGroup{}, listed: err == nil && busyErr == nil}
 	for _, r := range found {
-		if l.returns.groups[r.Group] == nil && l.selects.group(r.Group) {
-			g := cmp.Or(before[r.Group], &movedGroup{name: r.Group})
-			l.returns.groups[g.name], groups = g, append(groups, g)
+		if l.returns.groups[r.Group] != nil || !l.selects.group(r.Group) {
+			continue
+		}
+		g := cmp.Or(before[r.Group], &movedGroup{name: r.Group, busyAt: now})
+		l.returns.groups[g.name] = g
+		if w := l.joins.groups[g.name]; isBusy[g.name] || busyErr != nil || (w != nil && !w.abandoned(now)) {
+			g.busyAt = now
+		}
+		if g.due(now) {
+			due = append(due, g)
+		} else {
+			g.asOf = now
 		}
 	}
-	return groups
+	return due
 }
 
 // returnOffsets is one round.
@@ -111,8 +130,11 @@ func (l *link) returnOffsets(t *serial.Task, groups []*movedGroup, mirrors map[s
 				result = l.commitOffer(t, g, mirrors, ends)
 			}
 		}
-		if errors.Is(result, errHasMembers) && l.recall(t, g.name, topics) {
-			result, g.offer = nil, group.Offer{}
+		// A source that denies the commits has old offsets, so one stray member there must not take the group back.
+		suspected := errors.Is(result, errHasMembers) || (result == nil && g.offer.News)
+		g.active = suspected && l.recall(t, g.name, topics)
+		if g.active {
+			result = nil
 		}
 		g.endRound(began, result)
 		return nil
@@ -132,7 +154,7 @@ func (l *link) prepareOffer(t *serial.Task, g *movedGroup, topics []string, mirr
 	if g.located = err == nil; err != nil {
 		return err
 	}
-	from := &group.Return{Group: g.name, Topics: topics, Offsets: theirs.offsets}
+	from := &group.Return{Group: g.name, Topics: topics, Offsets: theirs.offsets, SinceMs: l.forwardsSinceMs, Active: g.active}
 	offer := serial.Await(t, func(done func(group.Offer)) { l.m.cfg.Groups.ReturnOffsets(from, done) })
 	if offer.Code != protocol.None {
 		return fmt.Errorf("its coordinator here responds with %s", offer.Code)
@@ -173,7 +195,13 @@ func (l *link) recall(t *serial.Task, name string, topics []string) bool {
 	return state.active
 }
 
+// due reports whether a group needs a round. The longer it has been idle, the more rarely it does.
+func (g *movedGroup) due(now time.Time) bool {
+	return g.err != nil || now.Sub(g.lookedAt).Abs() >= min(now.Sub(g.busyAt).Abs()/10, maxIdleInterval)
+}
+
 func (g *movedGroup) endRound(began time.Time, err error) {
+	g.lookedAt = began
 	switch {
 	case err == nil:
 		g.asOf, g.err = began, nil
@@ -207,10 +235,10 @@ func (r *returns) report(now time.Time) *returnReport {
 		switch {
 		case g.asOf.IsZero():
 			report.AgeMs = operations.Unknown
-		case g.offer.Moved:
+		case g.offer.Moved && !g.active:
 			report.addAge(max(0, now.Sub(g.asOf).Milliseconds()))
 		}
-		if g.offer.Moved {
+		if g.offer.Moved && !g.active {
 			report.Groups = append(report.Groups, name)
 		}
 	}

@@ -68,11 +68,6 @@ func TestStatusShowsRecentTraffic(t *testing.T) {
 			w.failf("20 s later, the recent traffic is %+v", r)
 		}
 
-		began := w.Now()
-		s.restart(w.leaderMachine(s.read), 0)
-		w.run(3*time.Second, nil)
-		s.expectNoneWatched("with a new leader", w.Now().Sub(began))
-
 		s.severAll()
 		s.write(s.read, 50)
 		w.run(time.Minute, nil)
@@ -84,5 +79,10 @@ func TestStatusShowsRecentTraffic(t *testing.T) {
 		if r := s.traffic().Recent; r.LastDirectMs == operations.Unknown || r.DirectRate > 0 {
 			w.failf("after an outage with direct records, the recent traffic is %+v", r)
 		}
+
+		began := w.Now()
+		s.restart(w.leaderMachine(s.read), 0)
+		w.run(3*time.Second, nil)
+		s.expectNoneWatched("with a new leader", w.Now().Sub(began))
 	})
 }

@@ -58,8 +58,8 @@ func TestMembersYieldToTheSource(t *testing.T) {
 			there, readThere := member(t, address, options...)
 			source.awaitOutput("Stable", words("group describe billing")...)
 			source.run(exitOK, words("produce orders -v d")...)
-			readAndCommit(t, there, readThere, 3)
 			expectOffsets(t, readHere, 3)
+			readAndCommit(t, there, readThere, 3)
 			u.awaitOutput("it still has members at the source", words("group describe billing")...)
 			u.awaitCommitted(4)
 
@@ -129,4 +129,18 @@ func TestAMovedGroupWaitsForALaterMirror(t *testing.T) {
 			expectOffsets(t, readHere, 5)
 		})
 	}
+}
+
+// Another application at the source uses the same group for a topic that has no mirror.
+func TestAGroupIDOfTwoApplications(t *testing.T) {
+	t.Parallel()
+	source, address, _ := linkSource(t)
+	source.prints("a\n", words("consume orders --group billing -n 1")...)
+	_, readThere := member(t, address, kgo.ConsumeTopics("users"))
+	expectOffsets(t, readThere, 0)
+	u, target := quickBroker(t)
+	u.run(exitOK, words("link create prod --topics orders --forward orders --source "+address)...)
+	here, readHere := member(t, target)
+	readAndCommit(t, here, readHere, 1, 2)
+	u.awaitOutput("1 topic promoted", words("link promote prod")...)
 }

@@ -67,9 +67,17 @@ func addSubscribedTopics(topics map[string]struct{}, b []byte) error {
 
 // Subscription returns the topics that a join names, or none if they are unknown. consumes is false for other protocol types.
 func Subscription(req *kmsg.JoinGroupRequest) (topics []string, consumes bool) {
-	named := make(map[string]struct{})
-	if req.ProtocolType == consumerProtocol && len(req.Protocols) > 0 && addSubscribedTopics(named, req.Protocols[0].Metadata) == nil {
-		topics = slices.Collect(maps.Keys(named))
+	if req.ProtocolType == consumerProtocol && len(req.Protocols) > 0 {
+		topics, _ = SubscribedTopics(req.Protocols[0].Metadata)
 	}
 	return topics, req.ProtocolType == consumerProtocol
+}
+
+// SubscribedTopics returns the sorted topics in the metadata of a classic consumer.
+func SubscribedTopics(metadata []byte) ([]string, error) {
+	topics := make(map[string]struct{})
+	if err := addSubscribedTopics(topics, metadata); err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(topics)), nil
 }

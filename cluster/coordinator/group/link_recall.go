@@ -2,19 +2,14 @@ package group
 
 import (
 	"slices"
-	"time"
 
 	"kserver/cluster/coordinator"
+	"kserver/protocol"
 )
 
 // A group that has moved may get a member at the source again, which then reads all partitions. So the members here give up the
 // mirrors and wait like new ones, or each record would be processed on both clusters until the last of them has restarted.
-
-// recallLifetime is how long a recall lasts unless the link repeats it. It covers a heartbeat and a rebalance.
-const recallLifetime = 30 * time.Second
-
-// recall holds the sorted mirrors that a group may keep only if their link admits it again. It is not persisted.
-type recall struct{ topics []string }
+// A recall is not persisted. It lasts until the link admits the group, because a member that has crashed never gives anything up.
 
 // Recall makes the members of a classic or consumer group ask their link again for some sorted mirrors.
 func (c *Coordinator) Recall(id string, topics []string) {
@@ -34,13 +29,7 @@ func (s *shard) recall(ev *coordinator.Event, id string, topics []string) error 
 	if len(read) == 0 || streams {
 		return nil
 	}
-	r := &recall{read}
-	s.recalls[id] = r
-	ev.After(recallLifetime, func(*coordinator.Event) {
-		if s.recalls[id] == r {
-			delete(s.recalls, id)
-		}
-	})
+	s.recalls[id] = read
 	switch g := s.groups[id].(type) {
 	case *classicGroup:
 		if g.state == stateStable {
@@ -57,12 +46,21 @@ func (s *shard) recall(ev *coordinator.Event, id string, topics []string) error 
 	return nil
 }
 
+// EndRecall tells the coordinator that a link has admitted a group. done is called once.
+func (c *Coordinator) EndRecall(id string, done func(protocol.ErrorCode)) {
+	c.do(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
+		delete(s.recalls, id)
+		done(protocol.None)
+	}, done)
+}
+
+// keepsReading is reads, unless the members must give up the topic.
+func (s *shard) keepsReading(id string, topic TopicInfo) bool {
+	return s.reads(s.groups[id], topic) && !s.isRecalled(id, topic.Name)
+}
+
 func (s *shard) isRecalled(id, topic string) bool {
-	r := s.recalls[id]
-	if r == nil {
-		return false
-	}
-	_, found := slices.BinarySearch(r.topics, topic)
+	_, found := slices.BinarySearch(s.recalls[id], topic)
 	return found && s.isMirror(topic)
 }
 

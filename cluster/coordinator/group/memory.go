@@ -40,6 +40,7 @@ func (s *shard) removeGroup(id string) {
 	}
 	delete(s.groups, id)
 	delete(s.unstarted, id)
+	delete(s.recalls, id)
 }
 
 // admitGroup fails if there is no memory for a new group. Groups that are loaded from the log are never refused.

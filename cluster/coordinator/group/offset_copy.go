@@ -67,6 +67,8 @@ type Copied struct {
 	Ahead  bool `json:"ahead,omitempty"`
 	// Returned means that the group has committed at the source after it had moved. ReturnOffsets will let the link replace its offsets.
 	Returned bool `json:"returned,omitempty"`
+	// Repeats means that a share group has finished records after a start offset.
+	Repeats bool `json:"repeats,omitempty"`
 	// Outdated has the topics in which a member here would not have begun where the group has stopped at the source.
 	Outdated []string `json:"-"`
 }
@@ -80,11 +82,11 @@ func (c *Copied) noteOutdated(topic string) {
 // noteOwn describes an offset that a copy must not replace. own is nil if the members have yet to commit one.
 func (c *Copied) noteOwn(theirs CopiedOffset, own *committedOffset, read, forwards bool) {
 	compared := forwards && own != nil && own.source != nil
-	if compared && !read && !own.source.explains(theirs.Offset, own.offset) {
+	if compared && !read && own.isNews(theirs.Offset) {
 		c.Returned = true
 		c.noteOutdated(theirs.Topic)
 	}
-	if compared && own.source.joint { // the source's offset is only an older copy of this one
+	if compared && own.source.moved { // the source's offset is only an older copy of this one
 		return
 	}
 	c.Own = true
@@ -110,8 +112,7 @@ func (c *Coordinator) CopyOffsets(from *Copy, done func(Copied)) {
 }
 
 func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
-	g := s.groups[from.Group]
-	if _, share := g.(*shareGroup); share {
+	if _, share := s.groups[from.Group].(*shareGroup); share {
 		return Copied{Code: protocol.InconsistentGroupProtocol}
 	}
 	nowMs := s.cfg.Majority.Agreed(ev.Now()).UnixMilli()
@@ -126,7 +127,7 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 	for _, o := range from.Offsets {
 		if o.Topic != topic.Name {
 			topic, _ = s.cfg.Topics.TopicByName(o.Topic)
-			mirroring, assigned = s.cfg.Mirroring(o.Topic), s.reads(g, topic)
+			mirroring, assigned = s.cfg.Mirroring(o.Topic), s.keepsReading(from.Group, topic)
 			forwards = from.Forwards != nil && from.Forwards(o.Topic)
 		}
 		old := s.offsets[from.Group].get(o.Topic, o.Partition)
@@ -204,11 +205,11 @@ type Reading struct {
 // Copies lists the groups of one partition of the offsets topic that have a copied offset in one of the sorted topics.
 // done is called once.
 func (c *Coordinator) Copies(partition int32, topics []string, done func([]Reading, protocol.ErrorCode)) {
-	c.readings(partition, topics, func(o *committedOffset) bool { return o.copied }, done)
+	c.readings(partition, topics, func(_ group, o *committedOffset) bool { return o.copied }, done)
 }
 
 // readings lists the groups that have a wanted offset in one of the sorted topics.
-func (c *Coordinator) readings(partition int32, topics []string, wanted func(*committedOffset) bool,
+func (c *Coordinator) readings(partition int32, topics []string, wanted func(group, *committedOffset) bool,
 	done func([]Reading, protocol.ErrorCode),
 ) {
 	c.do(partition, func(_ *coordinator.Event, s *shard) {
@@ -219,7 +220,7 @@ func (c *Coordinator) readings(partition int32, topics []string, wanted func(*co
 					continue
 				}
 				for _, o := range partitions {
-					if wanted(o) {
+					if wanted(s.groups[id], o) {
 						found = append(found, Reading{id, topic})
 						break
 					}

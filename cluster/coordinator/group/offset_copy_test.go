@@ -20,6 +20,9 @@ const day = 24 * time.Hour
 type copier struct {
 	*script
 	mirroring group.Mirroring
+	// These are for group.Return.
+	forwardsSinceMs int64
+	activeAtSource  bool
 }
 
 func withCopier(t *testing.T, run func(*copier)) {

@@ -24,7 +24,7 @@ func (c *copier) forward(offset int64) {
 // expectOffer shows the coordinator the source's offset, and checks what it offers. -1 is no offset.
 func (c *copier) expectOffer(theirs, want int64) {
 	c.t.Helper()
-	from, offered := &group.Return{Group: "g", Topics: []string{"t"}}, int64(-2)
+	from, offered := &group.Return{Group: "g", Topics: []string{"t"}, SinceMs: c.forwardsSinceMs, Active: c.activeAtSource}, int64(-2)
 	if theirs >= 0 {
 		from.Offsets = []group.CopiedOffset{{Topic: "t", Offset: theirs}}
 	}
@@ -46,7 +46,7 @@ func TestWhichSideHasCommittedLast(t *testing.T) {
 		"the offer was lost":              {theirs: 5, offered: 9, here: 9},
 		"the offer has arrived":           {theirs: 9, offered: -1, here: 9},
 		"the offset has expired":          {theirs: -1, offered: 9, here: 9},
-		"the group repeats at the source": {theirs: 7, offered: 9, here: 9},
+		"the group repeats at the source": {theirs: 7, offered: -1, here: 7},
 		"the group has read on":           {theirs: 12, offered: -1, here: 12},
 		"the group was reset":             {theirs: 2, offered: -1, here: 2},
 	} {
@@ -77,28 +77,70 @@ func TestAResetHereReachesTheSource(t *testing.T) {
 	})
 }
 
-// As after an upgrade from a release that copies nothing back, or after a trial.
-func TestOffsetsFromBeforeForwardingNeedAMember(t *testing.T) {
+// They may be a trial's, or those of a group that has moved under a release that copies nothing back.
+func TestOffsetsFromBeforeForwardingNeedWorkHere(t *testing.T) {
+	for work, want := range map[string]int64{"consume a topics=(t)": 9, "commit a topics=(t-0:10)": 10} {
+		for _, theirs := range []int64{5, -1} {
+			withCopier(t, func(c *copier) {
+				c.do("commit a topics=(t-0:9)")
+				c.do("advance 1s")
+				c.forwardsSinceMs = c.time.Now().UnixMilli()
+				c.expectOffer(theirs, -1)
+				c.do(work)
+				c.expectOffer(theirs, want)
+			})
+		}
+	}
+}
+
+// A consumer that assigns its partitions itself waits for no link.
+func TestACommitHereYieldsToMembersAtTheSource(t *testing.T) {
 	withCopier(t, func(c *copier) {
-		c.copy(5, 0)
-		c.do("commit a topics=(t-0:9)")
+		c.forward(5)
+		c.do("commit a topics=(t-0:1000)")
+		c.activeAtSource = true
 		c.expectOffer(5, -1)
-		c.do("consume a topics=(t)")
-		c.expectOffer(5, 9)
+		c.activeAtSource = false
+		c.expectOffer(5, -1)
+		c.expect(5)
 	})
 }
 
-func TestNoOfferIsMadeThatCannotBeStored(t *testing.T) {
+func TestACrashedMemberDoesNotRewindTheSource(t *testing.T) {
 	withCopier(t, func(c *copier) {
 		c.forward(5)
 		c.do("commit a topics=(t-0:9)")
-		c.do("txn-commit a topics=(t-0:11)")
-		c.expectOffer(5, -1)
+		c.do("consume a topics=(t)")
+		c.expectOffer(9, -1)
+		c.expectOffer(260, -1)
+		c.expectOffer(260, -1)
+		c.coordinator.Recall("g", []string{"t"})
+		c.do("advance 40s")
+		c.forward(260)
+		c.expect(260)
+	})
+}
+
+func TestOffsetsOfBackToBackTransactionsAreOffered(t *testing.T) {
+	withCopier(t, func(c *copier) {
+		c.forward(5)
+		c.do("txn-commit a topics=(t-0:9)")
 		c.do("end-txn a commit epoch=1")
-		c.expectOffer(5, 11)
+		c.do("txn-commit a epoch=1 topics=(t-0:11)")
+		c.expectOffer(5, 9)
+		c.restart()
+		c.do("end-txn a commit epoch=2")
+		c.expectOffer(9, 11)
+		c.expect(11)
+	})
+}
+
+func TestNoOffsetPastTheCutIsOffered(t *testing.T) {
+	withCopier(t, func(c *copier) {
+		c.forward(5)
 		c.cutAt(20)
 		c.do("commit a topics=(t-0:25)")
-		c.expectOffer(11, -1)
+		c.expectOffer(5, -1)
 	})
 }
 
@@ -144,6 +186,27 @@ func TestCopiedShareStartIsLoweredToTheCut(t *testing.T) {
 			topic, _ := c.topics.TopicByName("t")
 			if got := starts[assign.Partition{Topic: topic.ID}]; got != want {
 				t.Errorf("with a cut at %d, the group starts at offset %d, want %d", cut, got, want)
+			}
+		})
+	}
+}
+
+func TestProvenShareStartOutlastsARestart(t *testing.T) {
+	for done, want := range map[int64]int64{30: 30, 0: 0} { // none is done after a reset
+		withCopier(t, func(c *copier) {
+			starts := shareStarts{}
+			c.cfg.ShareStates = starts
+			for _, o := range []group.CopiedOffset{
+				{Topic: "t", Offset: 30, Share: group.ShareReport{Done: 30}}, {Topic: "t", Share: group.ShareReport{Done: done}},
+			} {
+				c.restart()
+				from := &group.Copy{Group: "g", Offsets: []group.CopiedOffset{o}, ReadMs: c.time.Now().UnixMilli(), Share: true}
+				c.coordinator.CopyOffsets(from, func(group.Copied) {})
+				synctest.Wait()
+			}
+			topic, _ := c.topics.TopicByName("t")
+			if got := starts[assign.Partition{Topic: topic.ID}]; got != want {
+				t.Errorf("with %d records done, the group starts at offset %d, want %d", done, got, want)
 			}
 		})
 	}

@@ -19,6 +19,8 @@ type committedOffset struct {
 	offset      int64
 	leaderEpoch int32 // -1: not given
 	copied      bool  // by a cluster link
+	// transactional means that its record is part of a transaction.
+	transactional bool
 	// sameSeconds is for how long before commitMs the group has committed this offset again and again, at least.
 	sameSeconds uint16
 	metadata    string
@@ -169,6 +171,7 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 	if o.copied {
 		o.absentMs = absenceIn(&value)
 	}
+	o.transactional = r.ProducerID != noProducer
 	if value.Version == offsetValueExpiring {
 		o.expireMs = value.ExpireTimestamp
 	}

@@ -112,7 +112,7 @@ const sourceOffsetBytes = 17
 func (k *sourceOffset) encode() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, sourceOffsetBytes), uint64(k.seen))
 	b = binary.BigEndian.AppendUint64(b, uint64(k.offered))
-	if k.joint {
+	if k.moved {
 		return append(b, 1)
 	}
 	return append(b, 0)

@@ -30,8 +30,8 @@ type shard struct {
 	pending  pendingOffsets
 	// unstarted holds the first new partition, by group and topic, until the group's offsets there are stored; see offset_start.go.
 	unstarted map[string]map[string]int32
-	// recalls is by group; see link_recall.go.
-	recalls map[string]*recall
+	// recalls holds, by group, the sorted mirrors that it may keep only if their link admits it again; see link_recall.go.
+	recalls map[string][]string
 	// reviewKept is Coordinator.reviewKept.
 	reviewKept func(*keptOffsets)
 	// resume runs a function as an event of this shard, unless that has been unloaded. No shard may be locked.
@@ -56,7 +56,7 @@ func newShard(partition int32, cfg *Config, metrics *Metrics) *shard {
 		commitMs:  make(map[string]int64),
 		pending:   newPendingOffsets(),
 		unstarted: make(map[string]map[string]int32),
-		recalls:   make(map[string]*recall),
+		recalls:   make(map[string][]string),
 	}
 }
 

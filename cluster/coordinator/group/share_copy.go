@@ -20,7 +20,13 @@ type shareCopies struct {
 	readMs int64 // Copy.ReadMs
 }
 
-type shareStarts map[assign.Partition]CopiedOffset
+type shareStarts map[assign.Partition]*shareStart
+
+// shareStart is a copied start offset. first means that the state may have an earlier copy, from before the group was loaded.
+type shareStart struct {
+	CopiedOffset
+	first bool
+}
 
 // ShareReport is what the source of a link has stored about a share partition. CopiedOffset.Offset is higher than Start if the link
 // could prove that the records between them are done.
@@ -96,17 +102,21 @@ func (s *shard) changedStarts(g *shareGroup, from *Copy, result *Copied) shareSt
 	for _, o := range from.Offsets {
 		topic, _ := s.cfg.Topics.TopicByName(o.Topic)
 		p := assign.Partition{Topic: topic.ID, Index: o.Partition}
-		earlier, copied := g.copies.starts[p]
+		earlier, start := g.copies.starts[p], o.Offset
 		switch {
 		case s.cfg.Mirroring(o.Topic).UntilMs != math.MaxInt64 || o.Partition >= topic.Partitions:
 			result.Code = protocol.UnknownTopicOrPartition
 			result.noteOutdated(o.Topic)
 		case g.states.initialized.Has(p):
 			result.Own = result.Own || !s.reads(g, topic)
-		case !copied || !earlier.stillHolds(o) || !g.states.initializing.Has(p):
-			changed[p] = o
+			continue
+		case earlier == nil || !earlier.stillHolds(o) || !g.states.initializing.Has(p):
+			changed[p] = &shareStart{o, earlier == nil}
 			result.noteOutdated(o.Topic)
+		default:
+			start = earlier.Offset
 		}
+		result.Repeats = result.Repeats || start < o.Share.Start+o.Share.Done
 	}
 	return changed
 }
@@ -138,7 +148,21 @@ func (s *shard) beginShareCopy(ev *coordinator.Event, g *shareGroup, partitions 
 // storeShareStarts completes what beginShareCopy has begun.
 func (c *Coordinator) storeShareStarts(id string, epoch int32, starts shareStarts, done func(protocol.ErrorCode)) {
 	initialize := func(p assign.Partition, done func(*protocol.Error)) {
-		c.cfg.ShareStates.Initialize(id, p, epoch, starts[p].Offset, done)
+		start := starts[p]
+		if !start.first {
+			c.cfg.ShareStates.Initialize(id, p, epoch, start.Offset, done)
+			return
+		}
+		c.copiedStart(id, p, start.Offset, func(stored int64, err *protocol.Error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			if (CopiedOffset{Offset: stored, Share: start.Share}).stillHolds(start.CopiedOffset) {
+				start.Offset = stored
+			}
+			c.cfg.ShareStates.Initialize(id, p, epoch, start.Offset, done)
+		})
 	}
 	eachShareState(starts.partitions(), initialize, func(stored assign.Partitions) {
 		c.resume(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
