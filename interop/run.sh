@@ -35,6 +35,7 @@ first_migration='^TestMigration$/^4.4-dynamic$'
 # The tests of cluster links, which also run alone, and those of them that the step link leaves to link-rest.
 links='^TestLink|^TestUpgradeOfALink'
 other_links='^TestLink$/^(3.9|2.8|kserver)$|^TestLinkRolling$/^3.9$|^TestLinkFlink$'
+round_trip='^TestLinkRoundTrip$'
 # The test that needs a browser.
 teams='^TestTeams$'
 # The upgrade that every change must pass.
@@ -123,7 +124,10 @@ for part in $parts; do
 		;;
 	migration) run migration io_uring '' -test.run "$first_migration" ;;
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
-	link) run link io_uring '' -test.run "$links" -test.skip "$other_links|Benchmark" ;;
+	link)
+		run link io_uring '' -test.run "$links" -test.skip "$other_links|$round_trip|Benchmark"
+		run round-trip io_uring '' -test.run "$round_trip"
+		;;
 	link-rest) run link-rest epoll '' -test.run "$other_links" ;;
 	teams) run teams io_uring '' -test.run "$teams" ;;
 	replay) run replay io_uring '' -test.run "$replay" ;;

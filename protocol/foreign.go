@@ -28,6 +28,8 @@ var foreignShapes = [...]shape{
 	{66, 0, 0, 0, `i h [s] [{s l s}]`},                                                           // ListTransactions
 	{90, 0, 1, 0, `i [{s [{s u [{i l i l@1+ h s}]}] h s}]`},                                      // DescribeShareGroupOffsets
 	{KeyDescribeLinks, 0, 0, 0, `h s y`},
+
+	{69, 0, 1, 0, `i [{h s s s i i s [{s s s i s s [s] s {[{u s [i]}]} {[{u s [i]}]} b@1+}] i}]`}, // ConsumerGroupDescribe
 }
 
 // maxForeignBytes limits the memory of a decoded response, apart from its records.

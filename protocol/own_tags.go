@@ -102,7 +102,7 @@ const (
 	// TagAccounted, in the stored value of an offset, is an int32: how many of the topic's partitions are not new to the group.
 	TagAccounted = 10_096
 	// TagSourceOffset, in the stored value of an offset in a mirror that forwards, is two int64 and a boolean: the offset that the link has
-	// last seen at its source, the one that it has last offered there, and whether the group has worked here since forwarding began.
+	// last seen at its source, the one that it has last offered there, and whether the group has committed here since forwarding began.
 	TagSourceOffset = 10_097
 )
 

@@ -20,9 +20,9 @@ type applicant struct {
 type groupState struct {
 	// asking means that the source has yet to respond or fail.
 	asking bool
-	// answered means that its coordinator at the source has responded, atSource that it may read a mirrored topic, and active that
-	// it has members there.
-	answered, atSource, active bool
+	// answered means that its coordinator at the source has responded, and atSource that it may read a mirrored topic.
+	answered, atSource bool
+	members            sourceMembers
 	// topics has the mirrored topics in which it has offsets there, and outdated those whose last offsets this cluster lacks.
 	topics, outdated []string
 }
@@ -47,7 +47,7 @@ func (a applicant) wait(g groupState) string {
 		return waitsForSource
 	case !g.atSource || independent:
 		return ""
-	case g.active:
+	case g.members.mayRead(wants):
 		return waitsForMembers
 	case slices.ContainsFunc(g.outdated, wants):
 		return waitsForOffsets

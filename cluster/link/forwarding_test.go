@@ -90,8 +90,9 @@ func scriptJoins(cases string) (text string) {
 			moved: has("moved"), hasCopy: has("has-copy"), seen: has("seen"), forwards: has("forwards"),
 		}
 		g := groupState{
-			asking: has("asking"), answered: !has("unknown") && !has("asking"), atSource: has("at-source"), active: has("active"),
-			topics: []string{"wanted"},
+			asking: has("asking"), answered: !has("unknown") && !has("asking"), atSource: has("at-source"),
+			members: sourceMembers{active: has("active"), known: has("reads-other"), topics: []string{"other"}},
+			topics:  []string{"wanted"},
 		}
 		if has("other-topic") {
 			g.topics = []string{"other"}

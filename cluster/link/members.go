@@ -150,7 +150,7 @@ func (l *link) whyWait(t *serial.Task, name string, a applicant) string {
 	g.why = a.wait(state)
 	if g.why == "" {
 		delete(l.joins.groups, name)
-		serial.Await(t, func(done func(protocol.ErrorCode)) { l.m.cfg.Groups.EndRecall(name, done) })
+		serial.Await(t, func(done func(protocol.ErrorCode)) { l.m.cfg.Groups.EndRecall(name, a.topics, done) })
 		return ""
 	}
 	return g.why
@@ -221,15 +221,21 @@ func (l *link) followGroups(t *serial.Task, names []string) map[string]groupStat
 	}
 	states := map[string]groupState{}
 	for _, g := range slices.Concat(s.beginners, s.groups) {
-		state := groupState{answered: true, atSource: true, active: l.source.mayRead(t, g, s.mirrors), topics: topicsOf(g.offsets)}
-		if !state.active {
+		state := groupState{answered: true, atSource: true, members: l.source.members(t, g), topics: topicsOf(g.offsets)}
+		// The offsets in a topic that is still read there are not the last ones.
+		g.offsets = slices.DeleteFunc(g.offsets, func(o group.CopiedOffset) bool {
+			return state.members.mayRead(func(topic string) bool { return topic == o.Topic })
+		})
+		if len(g.offsets) > 0 {
 			state.outdated = l.outdatedTopics(t, s, g)
 		}
 		states[g.name] = state
 	}
 	s.groups = slices.DeleteFunc(s.groups, func(g *sourceGroup) bool { return len(states[g.name].outdated) == 0 })
 	for _, name := range l.copyLastOffsets(t, s) {
-		states[name] = groupState{answered: true, atSource: true, topics: states[name].topics}
+		state := states[name]
+		state.outdated = nil
+		states[name] = state
 	}
 	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return states[name].answered })
 	for name, offsets := range l.source.askEveryBroker(t, others, s.mirrors) {

@@ -223,7 +223,7 @@ func (p *promotion) checkGroups(t *serial.Task, before, after *snapshot, moved [
 	_ = serial.Each(t, groupsAtOnce, after.groups, func(t *serial.Task, g *sourceGroup) error {
 		_, hasMoved := slices.BinarySearch(moved, g.name)
 		committed := !hasMoved && !reflect.DeepEqual(earlier[g.name], g.offsets)
-		switch active := p.l.source.mayRead(t, g, after.mirrors); {
+		switch active := p.l.source.members(t, g).mayRead(func(topic string) bool { return after.mirrors[topic] != nil }); {
 		case committed || (active && slices.ContainsFunc(g.offsets, unread)):
 			p.object("", g.name, "it still consumes at the source: stop its consumers, or leave it out with --exclude-groups")
 		case active:

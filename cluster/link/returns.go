@@ -39,9 +39,9 @@ type movedGroup struct {
 	// broker is its coordinator at the source, if located is set.
 	broker  int32
 	located bool
-	// offer is the last one. active means that the last round has found members at the source.
+	// offer is the last one. active has the mirrors that the last round has found to be read at the source.
 	offer  group.Offer
-	active bool
+	active []string
 	// busyAt is when it last had members or an unsent offset here, and lookedAt when its last round began.
 	busyAt, lookedAt time.Time
 	// asOf is when the group last had the offsets that the source is known to have got, or zero.
@@ -131,9 +131,12 @@ func (l *link) returnOffsets(t *serial.Task, groups []*movedGroup, mirrors map[s
 			}
 		}
 		// A source that denies the commits has old offsets, so one stray member there must not take the group back.
-		suspected := errors.Is(result, errHasMembers) || (result == nil && g.offer.News)
-		g.active = suspected && l.recall(t, g.name, topics)
-		if g.active {
+		g.active = nil
+		if errors.Is(result, errHasMembers) || (result == nil && len(g.offer.News) > 0) {
+			g.active = l.recall(t, g, mirrors)
+		}
+		stays := func(o group.CopiedOffset) bool { return !slices.Contains(g.active, o.Topic) }
+		if errors.Is(result, errHasMembers) && !slices.ContainsFunc(g.offer.Offsets, stays) {
 			result = nil
 		}
 		g.endRound(began, result)
@@ -185,15 +188,22 @@ func (l *link) commitOffer(t *serial.Task, g *movedGroup, mirrors map[string]*mi
 
 var errOtherRecords = errors.New("one lies past the end of the source's partition, or its mirror has stopped")
 
-// recall takes the mirrors from the members here, and reports true, if new members would wait for those at the source. These may
-// belong to another application, which only shares the group's id.
-func (l *link) recall(t *serial.Task, name string, topics []string) bool {
-	state := serial.Within(t, joinTimeout, groupState{}, func(done func(groupState)) { l.askAbout(name, done) })
-	if state.active {
-		l.m.cfg.Groups.Recall(name, topics)
+// recall takes those mirrors from the members here that members at the source are proved to read, and returns them.
+func (l *link) recall(t *serial.Task, g *movedGroup, mirrors map[string]*mirror) (topics []string) {
+	there := serial.Within(t, joinTimeout, groupState{}, func(done func(groupState)) { l.askAbout(g.name, done) }).members
+	switch {
+	case there.known:
+		topics = slices.DeleteFunc(slices.Clone(there.topics), func(name string) bool { return mirrors[name] == nil })
+	case there.active:
+		topics = g.offer.News
 	}
-	return state.active
+	if len(topics) > 0 {
+		l.m.cfg.Groups.Recall(g.name, topics)
+	}
+	return topics
 }
+
+func (g *movedGroup) hasMoved() bool { return g.offer.Moved && len(g.active) == 0 }
 
 // due reports whether a group needs a round. The longer it has been idle, the more rarely it does.
 func (g *movedGroup) due(now time.Time) bool {
@@ -235,10 +245,10 @@ func (r *returns) report(now time.Time) *returnReport {
 		switch {
 		case g.asOf.IsZero():
 			report.AgeMs = operations.Unknown
-		case g.offer.Moved && !g.active:
+		case g.hasMoved():
 			report.addAge(max(0, now.Sub(g.asOf).Milliseconds()))
 		}
-		if g.offer.Moved && !g.active {
+		if g.hasMoved() {
 			report.Groups = append(report.Groups, name)
 		}
 	}

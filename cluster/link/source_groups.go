@@ -166,32 +166,6 @@ func (s *source) describeGroup(t *serial.Task, broker int32, name string) (*kmsg
 	return &resp.Groups[0], nil
 }
 
-// hasMembers reports whether a group is, or may be, in use.
-func (s *source) hasMembers(t *serial.Task, g *sourceGroup) bool {
-	if g.state == "" {
-		if described, err := s.describeGroup(t, g.broker, g.name); err == nil {
-			g.state = described.State
-		}
-	}
-	return !strings.EqualFold(g.state, "Empty")
-}
-
-// mayRead reports whether a group may have a member that reads one of the mirrors. Two applications may share the id of a group,
-// but only the members of a stable classic group show their topics.
-func (s *source) mayRead(t *serial.Task, g *sourceGroup, mirrors map[string]*mirror) bool {
-	if !s.hasMembers(t, g) {
-		return false
-	}
-	described, err := s.describeGroup(t, g.broker, g.name)
-	if err != nil || described.State != "Stable" || described.ProtocolType != "consumer" {
-		return true
-	}
-	return slices.ContainsFunc(described.Members, func(m kmsg.DescribeGroupsResponseGroupMember) bool {
-		topics, err := group.SubscribedTopics(m.ProtocolMetadata)
-		return err != nil || slices.ContainsFunc(topics, func(name string) bool { return mirrors[name] != nil })
-	})
-}
-
 // hidesGroups reports whether the link is to copy all groups, and its user may not describe all. Lists silently leave those out.
 func (l *link) hidesGroups(t *serial.Task) (bool, error) {
 	const anyGroup = "kserver.link.any.group"

@@ -131,16 +131,23 @@ func TestAMovedGroupWaitsForALaterMirror(t *testing.T) {
 	}
 }
 
-// Another application at the source uses the same group for a topic that has no mirror.
+// Another application at the source uses the same group for another topic. The source refuses the link's commits meanwhile.
 func TestAGroupIDOfTwoApplications(t *testing.T) {
 	t.Parallel()
-	source, address, _ := linkSource(t)
-	source.prints("a\n", words("consume orders --group billing -n 1")...)
-	_, readThere := member(t, address, kgo.ConsumeTopics("users"))
-	expectOffsets(t, readThere, 0)
-	u, target := quickBroker(t)
-	u.run(exitOK, words("link create prod --topics orders --forward orders --source "+address)...)
-	here, readHere := member(t, target)
-	readAndCommit(t, here, readHere, 1, 2)
-	u.awaitOutput("1 topic promoted", words("link promote prod")...)
+	for name, options := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source, address, _ := linkSource(t)
+			source.prints("a\n", words("consume orders --group billing -n 1")...)
+			_, readThere := member(t, address, append(options, kgo.ConsumeTopics("users"))...)
+			expectOffsets(t, readThere, 0)
+			u, target := quickBroker(t)
+			u.run(exitOK, words("link create prod --topics .* --forward .* --source "+address)...)
+			here, readHere := member(t, target)
+			readAndCommit(t, here, readHere, 1, 2)
+			here.Close()
+			u.awaitOutput("1 topic promoted", words("link promote prod --topics orders")...)
+			u.awaitCommitted(3)
+		})
+	}
 }

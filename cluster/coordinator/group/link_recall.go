@@ -11,7 +11,7 @@ import (
 // mirrors and wait like new ones, or each record would be processed on both clusters until the last of them has restarted.
 // A recall is not persisted. It lasts until the link admits the group, because a member that has crashed never gives anything up.
 
-// Recall makes the members of a classic or consumer group ask their link again for some sorted mirrors.
+// Recall makes the members of a classic or consumer group ask their link again for some mirrors.
 func (c *Coordinator) Recall(id string, topics []string) {
 	c.do(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 		if err := s.recall(ev, id, topics); err != nil {
@@ -29,7 +29,7 @@ func (s *shard) recall(ev *coordinator.Event, id string, topics []string) error 
 	if len(read) == 0 || streams {
 		return nil
 	}
-	s.recalls[id] = read
+	s.recalls[id] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.recalls[id], read))))
 	switch g := s.groups[id].(type) {
 	case *classicGroup:
 		if g.state == stateStable {
@@ -46,10 +46,13 @@ func (s *shard) recall(ev *coordinator.Event, id string, topics []string) error 
 	return nil
 }
 
-// EndRecall tells the coordinator that a link has admitted a group. done is called once.
-func (c *Coordinator) EndRecall(id string, done func(protocol.ErrorCode)) {
+// EndRecall tells the coordinator that a link has admitted a group to some topics. done is called once.
+func (c *Coordinator) EndRecall(id string, topics map[string]bool, done func(protocol.ErrorCode)) {
 	c.do(c.PartitionFor(id), func(_ *coordinator.Event, s *shard) {
-		delete(s.recalls, id)
+		s.recalls[id] = slices.DeleteFunc(s.recalls[id], func(name string) bool { return topics[name] })
+		if len(s.recalls[id]) == 0 {
+			delete(s.recalls, id)
+		}
 		done(protocol.None)
 	}, done)
 }

@@ -22,7 +22,7 @@ type copier struct {
 	mirroring group.Mirroring
 	// These are for group.Return.
 	forwardsSinceMs int64
-	activeAtSource  bool
+	activeAtSource  []string
 }
 
 func withCopier(t *testing.T, run func(*copier)) {

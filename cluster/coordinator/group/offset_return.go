@@ -28,7 +28,7 @@ import (
 type sourceOffset struct {
 	// seen is the source's offset at the last look, or -1. offered was stored before the link sent it, so it may have arrived since.
 	seen, offered int64
-	// moved means that the group has worked here while the mirror forwarded. An older offset may be a trial's, which has read
+	// moved means that the group has committed here while the mirror forwarded. An older offset may be a trial's, which has read
 	// records that the source's group has not.
 	moved bool
 }
@@ -68,8 +68,8 @@ type Return struct {
 	Offsets []CopiedOffset
 	// SinceMs is a time since which all of them have forwarded.
 	SinceMs int64
-	// Active means that the group has members at the source.
-	Active bool
+	// Active has the topics that members of the group are known to read at the source.
+	Active []string
 }
 
 // Offer is the result of a Return.
@@ -77,8 +77,9 @@ type Offer struct {
 	Code protocol.ErrorCode
 	// Offsets are to be committed at the source, and are sorted.
 	Offsets []CopiedOffset
-	// Moved means that the group has an offset that the source follows, and News that it has committed at the source.
-	Moved, News bool
+	// Moved means that the group has an offset that the source follows. News has the topics in which it has committed at the source.
+	Moved bool
+	News  []string
 }
 
 // ReturnOffsets compares the offsets of a group on both clusters. done is called once, when the offer is committed here.
@@ -127,7 +128,7 @@ func (s *shard) returnTopic(ev *coordinator.Event, r *returning, name string) {
 		return // an offset past the cut would skip the source's records
 	}
 	own, read := s.ownOffsets(r.Group, topic, mirroring), s.keepsReading(r.Group, topic)
-	moved := read
+	active, moved := slices.Contains(r.Active, name), false // members prove no move: they may be those of a trial that has just stopped
 	for _, o := range own {
 		moved = moved || o.commitMs >= r.SinceMs || (o.source != nil && o.source.moved)
 	}
@@ -135,9 +136,11 @@ func (s *shard) returnTopic(ev *coordinator.Event, r *returning, name string) {
 		key, o := offsetKey{name, p}, own[p]
 		theirs, next := r.atSource(key), *o
 		news, pending := o.isNews(theirs.Offset), s.pending.hasOffset(r.Group, name, p)
-		r.offer.News = r.offer.News || news
+		if news && !slices.Contains(r.offer.News, name) {
+			r.offer.News = append(r.offer.News, name)
+		}
 		switch {
-		case (news && theirs.Offset > o.offset) || (!read && (news || r.Active)):
+		case (news && theirs.Offset > o.offset) || (!read && (news || active)):
 			next.becomeCopy(theirs, s.cfg.Majority.Agreed(ev.Now()).UnixMilli())
 		case moved && o.offset >= 0:
 			r.offer.Moved, next.source = true, &sourceOffset{seen: theirs.Offset, offered: o.offset, moved: true}

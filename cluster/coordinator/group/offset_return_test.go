@@ -78,8 +78,8 @@ func TestAResetHereReachesTheSource(t *testing.T) {
 }
 
 // They may be a trial's, or those of a group that has moved under a release that copies nothing back.
-func TestOffsetsFromBeforeForwardingNeedWorkHere(t *testing.T) {
-	for work, want := range map[string]int64{"consume a topics=(t)": 9, "commit a topics=(t-0:10)": 10} {
+func TestOffsetsFromBeforeForwardingNeedACommitHere(t *testing.T) {
+	for work, want := range map[string]int64{"consume a topics=(t)": -1, "commit a topics=(t-0:10)": 10} {
 		for _, theirs := range []int64{5, -1} {
 			withCopier(t, func(c *copier) {
 				c.do("commit a topics=(t-0:9)")
@@ -98,9 +98,11 @@ func TestACommitHereYieldsToMembersAtTheSource(t *testing.T) {
 	withCopier(t, func(c *copier) {
 		c.forward(5)
 		c.do("commit a topics=(t-0:1000)")
-		c.activeAtSource = true
+		c.activeAtSource = []string{"u"}
+		c.expectOffer(5, 1000)
+		c.activeAtSource = []string{"t"}
 		c.expectOffer(5, -1)
-		c.activeAtSource = false
+		c.activeAtSource = nil
 		c.expectOffer(5, -1)
 		c.expect(5)
 	})
@@ -210,4 +212,20 @@ func TestProvenShareStartOutlastsARestart(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRecallOutlastsTheAdmissionOfAnotherLink(t *testing.T) {
+	withCopier(t, func(c *copier) {
+		c.do("consume a topics=(t)")
+		c.coordinator.Recall("g", []string{"t"})
+		for _, admitted := range []string{"u", "t"} {
+			c.coordinator.EndRecall("g", map[string]bool{admitted: true}, func(protocol.ErrorCode) {})
+			c.coordinator.Presence("g", []string{"t"}, func(p group.Presence) {
+				if keeps := len(p.Read) > 0; keeps != (admitted == "t") {
+					t.Errorf("after an admission to %s, the members keep %v", admitted, p.Read)
+				}
+			})
+			synctest.Wait()
+		}
+	})
 }
