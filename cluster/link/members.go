@@ -209,8 +209,8 @@ func (l *link) keepAsking(t *serial.Task) {
 	l.joins.running = false
 }
 
-// followGroups reads the sorted groups at the source, and copies the offsets of those that are empty there. The result lacks the
-// groups about which it has learned nothing.
+// followGroups reads the sorted groups at the source, and copies their offsets in the topics that they do not read there. The result
+// lacks the groups about which it has learned nothing.
 func (l *link) followGroups(t *serial.Task, names []string) map[string]groupState {
 	if _, err := l.source.catalog(t, []string{}, false); err != nil { // a broker that leads no mirror knows no broker of the source
 		return nil

@@ -23,8 +23,6 @@ const (
 	returnInterval = time.Second
 	// maxIdleInterval is the longest time between two looks at the source's offsets of a group that is idle here.
 	maxIdleInterval = time.Minute
-	// returnOverdue is how long the rounds of a group may fail before the link has a problem.
-	returnOverdue = 30 * time.Second
 )
 
 // returns is the state of the groups that have committed on this broker in a mirror that forwards.
@@ -34,6 +32,7 @@ type returns struct {
 	listed bool
 }
 
+// movedGroup is one of them.
 type movedGroup struct {
 	name string
 	// broker is its coordinator at the source, if located is set.
@@ -51,7 +50,7 @@ type movedGroup struct {
 	failingSince time.Time
 }
 
-// keepReturning runs rounds for at most half of the time.
+// keepReturning pauses after each round for as long as that has taken, within limits.
 func (l *link) keepReturning(t *serial.Task) {
 	for pause := returnInterval; ; t.Sleep(pause) {
 		began := l.m.now()
@@ -104,58 +103,53 @@ func (l *link) listMovedGroups(t *serial.Task, topics []string) (due []*movedGro
 // returnOffsets is one round.
 func (l *link) returnOffsets(t *serial.Task, groups []*movedGroup, mirrors map[string]*mirror) {
 	began, topics := l.m.now(), slices.Sorted(maps.Keys(mirrors))
-	var err error
 	if slices.ContainsFunc(groups, func(g *movedGroup) bool { return !g.located }) {
-		_, err = l.source.catalog(t, []string{}, false) // a broker that leads no mirror knows no broker of the source
+		if _, err := l.source.catalog(t, []string{}, false); err != nil { // a broker that leads no mirror knows no broker of the source
+			for _, g := range groups {
+				g.endRound(began, err)
+			}
+			return
+		}
 	}
 	failed, offered := map[*movedGroup]error{}, map[string]bool{}
 	_ = serial.Each(t, groupsAtOnce, groups, func(t *serial.Task, g *movedGroup) error {
-		if failed[g] = err; err == nil {
-			failed[g] = l.prepareOffer(t, g, topics, mirrors)
-		}
+		failed[g] = l.prepareOffer(t, g, topics, mirrors)
 		for i := 0; failed[g] == nil && i < len(g.offer.Offsets); i++ {
 			offered[g.offer.Offsets[i].Topic] = true
 		}
 		return nil
 	})
 	var ends offsets
+	var endsErr error
 	if len(offered) > 0 {
-		ends, err = l.source.ends(t, slices.DeleteFunc(l.mirrorsIn(operations.Mirroring), func(m *mirror) bool { return !offered[m.Name] }))
+		ends, endsErr = l.source.ends(t, slices.DeleteFunc(l.mirrorsIn(operations.Mirroring), func(m *mirror) bool { return !offered[m.Name] }))
 	}
 	_ = serial.Each(t, groupsAtOnce, groups, func(t *serial.Task, g *movedGroup) error {
-		result := failed[g]
-		if result == nil && len(g.offer.Offsets) > 0 {
-			result = err
-			if err == nil {
-				result = l.commitOffer(t, g, mirrors, ends)
-			}
+		err := failed[g]
+		if err == nil && len(g.offer.Offsets) > 0 {
+			err = endsErr
 		}
-		// A source that denies the commits has old offsets, so one stray member there must not take the group back.
-		g.active = nil
-		if errors.Is(result, errHasMembers) || (result == nil && len(g.offer.News) > 0) {
-			g.active = l.recall(t, g, mirrors)
+		if err == nil {
+			err = l.commitOffer(t, g, mirrors, ends)
 		}
-		stays := func(o group.CopiedOffset) bool { return !slices.Contains(g.active, o.Topic) }
-		if errors.Is(result, errHasMembers) && !slices.ContainsFunc(g.offer.Offsets, stays) {
-			result = nil
-		}
-		g.endRound(began, result)
+		g.endRound(began, l.noticeReturn(t, g, mirrors, err))
 		return nil
 	})
 }
 
 // prepareOffer sets g.offer.
-func (l *link) prepareOffer(t *serial.Task, g *movedGroup, topics []string, mirrors map[string]*mirror) (err error) {
+func (l *link) prepareOffer(t *serial.Task, g *movedGroup, topics []string, mirrors map[string]*mirror) error {
 	if !g.located {
-		if g.broker, err = l.source.findCoordinator(t, g.name); err != nil {
+		broker, err := l.source.findCoordinator(t, g.name)
+		if err != nil {
 			return err
 		}
+		g.broker, g.located = broker, true
 	}
 	theirs := &sourceGroup{name: g.name, broker: g.broker}
-	_, err = l.source.readOffsets(t, theirs, mirrors, false)
-	err = cmp.Or(err, theirs.fault)
-	if g.located = err == nil; err != nil {
-		return err
+	if _, err := l.source.readOffsets(t, theirs, mirrors, false); err != nil || theirs.fault != nil {
+		g.located = false
+		return cmp.Or(err, theirs.fault)
 	}
 	from := &group.Return{Group: g.name, Topics: topics, Offsets: theirs.offsets, SinceMs: l.forwardsSinceMs, Active: g.active}
 	offer := serial.Await(t, func(done func(group.Offer)) { l.m.cfg.Groups.ReturnOffsets(from, done) })
@@ -187,6 +181,21 @@ func (l *link) commitOffer(t *serial.Task, g *movedGroup, mirrors map[string]*mi
 }
 
 var errOtherRecords = errors.New("one lies past the end of the source's partition, or its mirror has stopped")
+
+// noticeReturn sets g.active, given the result of a commit at the source. A refusal is no error if the group has gone back.
+func (l *link) noticeReturn(t *serial.Task, g *movedGroup, mirrors map[string]*mirror, result error) error {
+	refused := errors.Is(result, errHasMembers)
+	g.active = nil
+	// A source that denies the commits has old offsets, so one stray member there must not take the group back.
+	if refused || (result == nil && len(g.offer.News) > 0) {
+		g.active = l.recall(t, g, mirrors)
+	}
+	stays := func(o group.CopiedOffset) bool { return !slices.Contains(g.active, o.Topic) }
+	if refused && !slices.ContainsFunc(g.offer.Offsets, stays) {
+		return nil
+	}
+	return result
+}
 
 // recall takes those mirrors from the members here that members at the source are proved to read, and returns them.
 func (l *link) recall(t *serial.Task, g *movedGroup, mirrors map[string]*mirror) (topics []string) {
@@ -220,51 +229,4 @@ func (g *movedGroup) endRound(began time.Time, err error) {
 	default:
 		g.err = err
 	}
-}
-
-// returnReport is the returns of one broker, or of all, for a status and a promotion.
-type returnReport struct {
-	// Groups are those whose offsets the source follows. AgeMs is the age of the oldest copy there, or operations.Unknown.
-	Groups []string `json:"groups,omitzero"`
-	AgeMs  int64    `json:"age_ms"`
-	// Failures has the groups whose rounds keep failing.
-	Failures reasons `json:"failures"`
-}
-
-func (r *returns) report(now time.Time) *returnReport {
-	report := &returnReport{}
-	if !r.listed {
-		report.AgeMs = operations.Unknown
-	}
-	var failures []operations.Reason
-	for _, name := range slices.Sorted(maps.Keys(r.groups)) {
-		g := r.groups[name]
-		if g.err != nil && (isStop(g.err) || now.Sub(g.failingSince) > returnOverdue) {
-			failures = append(failures, notReturned(name, g.err))
-		}
-		switch {
-		case g.asOf.IsZero():
-			report.AgeMs = operations.Unknown
-		case g.hasMoved():
-			report.addAge(max(0, now.Sub(g.asOf).Milliseconds()))
-		}
-		if g.hasMoved() {
-			report.Groups = append(report.Groups, name)
-		}
-	}
-	report.Failures = listOf(failures)
-	return report
-}
-
-func notReturned(name string, err error) operations.Reason {
-	return operations.Reason{Group: name, Reason: "the offsets that it commits here are not copied back to the source: " + sentence(err)}
-}
-
-func (r *returnReport) addAge(ms int64) { r.AgeMs = known(r.AgeMs, ms, max(r.AgeMs, ms)) }
-
-// add adds the report of a broker. It is nil if the broker has not responded, or runs 0.9.0, which copies nothing back.
-func (r *returnReport) add(other *returnReport) {
-	other = cmp.Or(other, &returnReport{AgeMs: operations.Unknown})
-	r.Groups, r.Failures = append(r.Groups, other.Groups...), concat(r.Failures, other.Failures)
-	r.addAge(other.AgeMs)
 }

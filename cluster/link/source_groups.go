@@ -126,7 +126,8 @@ func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*
 	slices.SortFunc(g.offsets, func(a, b group.CopiedOffset) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	if g.fault = refusal(code, "Describe on the group"); g.fault != nil {
+	g.fault = refusal(code, "Describe on the group")
+	if g.fault != nil {
 		g.offsets = nil
 	}
 	return bytes, err

@@ -203,7 +203,7 @@ func (l *clusterLink) checkOffsets(b recordbatch.Batch) {
 		case value.Offset == localOffset:
 			l.moved = true
 		case l.moved && key.Group == l.movedGroup() && l.settings.Forward != nil: // it has gone back, which lowers its offset at once
-	case l.moved && key.Group == l.movedGroup():
+		case l.moved && key.Group == l.movedGroup():
 			l.target.failf("the link replaces the offset that group %q has committed here", key.Group)
 		case value.Offset == 0: // the start of the mirror, for a group without a copy
 		case l.writtenBefore[value.Offset] == nil:

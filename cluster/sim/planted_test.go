@@ -42,11 +42,12 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.GivenTwice:          4,
 	planted.DeletedBeforeUpload: 1,
 
+	planted.MirrorOverwritesGroups: 2,
 	planted.MirrorOffsetsEarly:     13,
-	planted.MirrorMissesTombstones: 52,
+	planted.MirrorMissesTombstones: 57,
 	planted.MirrorTrustsSource:     6,
-	planted.MirrorAcksPastCut:      385,
-	planted.MirrorForgetsForwarded: 1,
+	planted.MirrorAcksPastCut:      393,
+	planted.MirrorForgetsForwarded: 35,
 }
 
 // TestPlanted: the simulation detects each deliberately planted bug. If a change of the histories makes

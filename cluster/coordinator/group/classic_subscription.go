@@ -68,7 +68,7 @@ func addSubscribedTopics(topics map[string]struct{}, b []byte) error {
 // Subscription returns the topics that a join names, or none if they are unknown. consumes is false for other protocol types.
 func Subscription(req *kmsg.JoinGroupRequest) (topics []string, consumes bool) {
 	if req.ProtocolType == consumerProtocol && len(req.Protocols) > 0 {
-		topics, _ = SubscribedTopics(req.Protocols[0].Metadata)
+		topics, _ = SubscribedTopics(req.Protocols[0].Metadata) // none if it is malformed
 	}
 	return topics, req.ProtocolType == consumerProtocol
 }

@@ -70,7 +70,8 @@ func (c *Coordinator) initializeStates(id string, epoch int32, missing, added as
 	initialize := func(p assign.Partition, done func(*protocol.Error)) {
 		end := func(err *protocol.Error) {
 			if err != nil {
-				c.cfg.Logger.Warn("cannot initialize share group state: will retry at the next heartbeat", "group", id, "partition", p.Index, "err", err)
+				c.cfg.Logger.Warn("cannot initialize share group state: will retry at the next heartbeat",
+					"group", id, "partition", p.Index, "err", err)
 			}
 			done(err)
 		}
