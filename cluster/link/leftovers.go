@@ -42,7 +42,7 @@ func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
 // maxLoadTicks bounds the wait for coordinators that are loading. The link itself may just have created __consumer_offsets.
 const maxLoadTicks = 50
 
-// groupLister is group.Coordinator.Copies or MovedGroups.
+// groupLister is group.Coordinator.Copies, MovedGroups or BusyGroups.
 type groupLister func(partition int32, topics []string, done func([]group.Reading, protocol.ErrorCode))
 
 // readings calls list for each of this broker's group coordinators. After an error, it returns what the others have found.

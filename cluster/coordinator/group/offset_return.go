@@ -56,7 +56,7 @@ func (c *Coordinator) MovedGroups(partition int32, topics []string, done func([]
 func (c *Coordinator) BusyGroups(partition int32, topics []string, done func([]Reading, protocol.ErrorCode)) {
 	c.readings(partition, topics, func(g group, o *committedOffset) bool {
 		unsent := o.source == nil || (o.source.moved && o.source.seen != o.offset)
-		return !o.copied && (unsent || !g.isEmpty())
+		return !o.copied && (unsent || (g != nil && !g.isEmpty()))
 	}, done)
 }
 

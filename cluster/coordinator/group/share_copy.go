@@ -2,7 +2,6 @@ package group
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"kserver/cluster/coordinator"
@@ -104,7 +103,7 @@ func (s *shard) changedStarts(g *shareGroup, from *Copy, result *Copied) shareSt
 		p := assign.Partition{Topic: topic.ID, Index: o.Partition}
 		earlier, start := g.copies.starts[p], o.Offset
 		switch {
-		case s.cfg.Mirroring(o.Topic).UntilMs != math.MaxInt64 || o.Partition >= topic.Partitions:
+		case !s.isMirror(o.Topic) || o.Partition >= topic.Partitions:
 			result.Code = protocol.UnknownTopicOrPartition
 			result.noteOutdated(o.Topic)
 		case g.states.initialized.Has(p):
@@ -122,7 +121,7 @@ func (s *shard) changedStarts(g *shareGroup, from *Copy, result *Copied) shareSt
 }
 
 // beginShareCopy persists the partitions as initializing, and returns the epoch of their new states. Unless it fails, the caller
-// must ensure that statesInitialized is called.
+// must call storeShareStarts or endInitializing.
 func (s *shard) beginShareCopy(ev *coordinator.Event, g *shareGroup, partitions assign.Partitions, readMs int64) (epoch int32, _ error) {
 	latestMs := s.cfg.Majority.Agreed(ev.Now()).Add(maxAhead).UnixMilli()
 	switch {
