@@ -16,6 +16,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/internal/size"
 )
 
 func quotaHelp() string {
@@ -213,13 +214,26 @@ func parseQuotas(list []string) ([]kadm.AlterClientQuotaOp, error) {
 		if err := checkQuotaKey(key); err != nil {
 			return nil, err
 		}
-		v, err := strconv.ParseFloat(values[key], 64)
-		if err != nil || v < 0 || math.IsInf(v, 0) || math.IsNaN(v) {
-			return nil, client.Usagef("%s=%s: %q is not a number of 0 or more", key, values[key], values[key])
+		v, err := parseQuotaValue(key, values[key])
+		if err != nil {
+			return nil, client.Usagef("%s=%s: %w", key, values[key], err)
 		}
 		ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Value: v})
 	}
 	return ops, nil
+}
+
+// parseQuotaValue reads a number. That of a byte rate may have a unit, as in 1MB or 1MiB/s.
+func parseQuotaValue(key, text string) (float64, error) {
+	v, err := strconv.ParseFloat(text, 64)
+	switch {
+	case err != nil && strings.HasSuffix(key, "_byte_rate"):
+		bytes, err := size.Parse(strings.TrimSuffix(text, "/s"))
+		return float64(bytes), err
+	case err != nil || v < 0 || math.IsInf(v, 0) || math.IsNaN(v):
+		return 0, fmt.Errorf("%q is not a number of 0 or more", text)
+	}
+	return v, nil
 }
 
 func newQuotaSetCommand(c *connection) *cobra.Command {
@@ -227,7 +241,7 @@ func newQuotaSetCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set QUOTA=NUMBER...",
 		Short: "Set quotas",
-		Example: `  kserver quota set --user alice producer_byte_rate=1048576 consumer_byte_rate=2097152
+		Example: `  kserver quota set --user alice producer_byte_rate=1048576 consumer_byte_rate=2MB
   kserver quota set --client-id '` + defaultEntity + `' request_percentage=50`,
 	}
 	q.add(cmd)
