@@ -83,6 +83,7 @@ func showACLs(out *output, lines []aclLine) error {
 type aclFlags struct {
 	user, host, topic, group, transaction string
 	cluster, prefixed, deny               bool
+	resourceType                          string // only for acl remove
 }
 
 func (a *aclFlags) add(cmd *cobra.Command) {
@@ -97,7 +98,7 @@ func (a *aclFlags) add(cmd *cobra.Command) {
 	f.BoolVar(&a.prefixed, "prefixed", false, "prefixed ACLs: treat the resource name as a prefix")
 }
 
-// resource returns the resource that the flags name. If they name none, kind is ACLResourceTypeAny.
+// resource returns the resource that the flags name. If they name none, kind is --resource-type or ACLResourceTypeAny.
 func (a *aclFlags) resource() (kind kmsg.ACLResourceType, name *string, err error) {
 	kind = kmsg.ACLResourceTypeAny
 	for _, r := range []struct {
@@ -114,10 +115,17 @@ func (a *aclFlags) resource() (kind kmsg.ACLResourceType, name *string, err erro
 			name = new("kafka-cluster")
 		}
 	}
-	if a.prefixed && (name == nil || a.cluster) {
-		return kind, name, client.Usagef("--prefixed requires --topic, --group or --transactional-id")
+	switch {
+	case a.prefixed && (name == nil || a.cluster):
+		err = client.Usagef("--prefixed requires --topic, --group or --transactional-id")
+	case a.resourceType != "" && name != nil:
+		err = client.Usagef("--resource-type cannot be combined with --topic, --group, --transactional-id or --cluster")
+	case a.resourceType != "":
+		if kind, err = kmsg.ParseACLResourceType(a.resourceType); err != nil {
+			err = client.Usagef("--resource-type %s: give topic, group, transactional-id or cluster", a.resourceType)
+		}
 	}
-	return kind, name, nil
+	return kind, name, err
 }
 
 func (a *aclFlags) pattern() kmsg.ACLResourcePatternType {
@@ -375,9 +383,13 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		Short:   "Remove the ACLs of a user or resource, for all operations or the given ones",
 		Example: `  kserver acl remove --user ann --topic orders write
   kserver acl remove --user ann --topic orders --host '*' --deny read
+  kserver acl remove --user ann --resource-type group
   kserver acl remove --user ann`,
 	}
 	a.add(cmd)
+	cmd.Flags().StringVar(&a.resourceType, "resource-type", "",
+		"with --user: remove only the ACLs on resources of this `type`: topic, group, transactional-id or cluster")
+	completeWith(cmd, "resource-type", "topic", "group", "transactional-id", "cluster")
 	allow := cmd.Flags().Bool("allow", false, "remove only ACLs that allow")
 	deny := cmd.Flags().Bool("deny", false, "remove only ACLs that deny")
 	dryRun := dryRunFlag(cmd)
