@@ -88,10 +88,16 @@ func (cc *clusterClient) notAccepted(topic string, partition int32) error {
 	return client.Failf(client.ExitFailed, "topic %s has accepted no record for %s: %s", topic, cc.conn.Timeout, strings.Join(causes, ", "))
 }
 
-// notValid adds advice to the error INVALID_RECORD if the topic validates schemas.
+// notValid adds to the error INVALID_RECORD what the topic demands of a record.
 func (cc *clusterClient) notValid(topic string, err error) error {
 	config := configValues(topicConfig(cc.signals, cc, topic))
 	var needs []string
+	switch policy, known := config["cleanup.policy"]; {
+	case !known:
+		needs = append(needs, "each record needs a key if the topic is compacted, and a schema if the topic validates schemas")
+	case strings.Contains(policy, "compact"):
+		needs = append(needs, "each record needs a key, because the topic is compacted")
+	}
 	for _, part := range []struct{ name, flag string }{{"key", "--key-schema"}, {"value", "--schema"}} {
 		if strings.EqualFold(config["confluent."+part.name+".schema.validation"], "true") {
 			needs = append(needs, fmt.Sprintf("each %s needs a schema of its subject (%s)", part.name, part.flag))

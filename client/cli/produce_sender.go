@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client"
+	"kserver/client/command"
 )
 
 const (
@@ -210,6 +211,7 @@ func (s *sender) withProgress(err error) error {
 	}
 	if open := s.read - s.sent - s.refused; open > 0 {
 		text += fmt.Sprintf("; %d more got no response, and may be stored", open)
+		err = &command.Unconfirmed{Cause: err}
 	}
 	return client.Failf(client.ExitCode(err), "%w; already sent: %s", err, text)
 }
