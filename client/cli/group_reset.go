@@ -3,9 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
-	"kserver/client/command"
 )
 
 const resetHelp = `Reset the committed offsets of a consumer group, so that it reads records again or skips them.
@@ -48,6 +47,7 @@ type resetTarget struct {
 	shiftBy int64          // in offsets
 	current bool           // keep the committed offsets, even if they are out of range
 	file    client.Offsets // the offsets of --from-file, or nil
+	pinned  client.Offsets // the new offsets of a plan that has been confirmed, or nil
 }
 
 // offsetFor returns the new offset of a partition. The other arguments and the results are those of client.Position.In.
@@ -72,6 +72,16 @@ type resetRow struct {
 	New       int64  `json:"new"`
 	// Clipped reports that the requested offset is outside the partition's range.
 	Clipped bool `json:"clipped,omitempty"`
+	// skipped is the number of records that the group then never reads. It is negative for records that the group reads again.
+	skipped int64
+}
+
+// position returns the first offset in [start, end] that the group has not read.
+func (r resetRow) position(start, end int64) int64 {
+	if r.Committed == nil {
+		return start
+	}
+	return min(max(*r.Committed, start), end)
 }
 
 // resetScope selects the partitions of a topic to reset.
@@ -148,6 +158,14 @@ func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e cli
 				return nil, client.Failf(client.ExitNotFound, "the group has no committed offset for %s/%d", scope.topic, partition)
 			}
 			row.New, row.Clipped = t.offsetFor(row, start, end, first)
+			if t.pinned != nil {
+				if row.New, ok = t.pinned.Get(scope.topic, partition); !ok || row.New < start || row.New > end {
+					return nil, client.Failf(client.ExitFailed, "%s/%d has changed since the preview; nothing was reset", scope.topic, partition)
+				}
+			}
+			if !t.current {
+				row.skipped = row.New - row.position(start, end)
+			}
 			rows = append(rows, row)
 		}
 	}
@@ -294,6 +312,11 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 
 // run plans the reset, and shows or commits it.
 func (f resetFlags) run(ctx context.Context, s *session, group string, target resetTarget, scopes []resetScope) error {
+	if s.embedded != nil && s.embedded.pinned != "" {
+		if err := json.Unmarshal([]byte(s.embedded.pinned), &target.pinned); err != nil {
+			return fmt.Errorf("the offsets of the preview: %w", err)
+		}
+	}
 	rows, err := resetRows(ctx, s, group, target, scopes)
 	switch {
 	case err != nil:
@@ -306,7 +329,7 @@ func (f resetFlags) run(ctx context.Context, s *session, group string, target re
 		}
 	case !f.export:
 		refusal := cmp.Or(checkInactive(ctx, s.cluster, group), s.cluster.checkGroupAccess(ctx, group, kmsg.ACLOperationRead))
-		return showResetPlan(s, group, target, rows, refusal)
+		return showResetPlan(s, group, rows, refusal)
 	case !f.current:
 		s.out.note("these are the planned offsets, nothing has changed; --to-current exports the committed ones")
 	}
@@ -418,47 +441,4 @@ func commitReset(ctx context.Context, s *session, group string, rows []resetRow)
 		failures.add(client.ResponseError(fmt.Sprintf("group %s, %s/%d", group, o.Topic, o.Partition), o.Err, ""))
 	})
 	return failures.err()
-}
-
-func showReset(out *output, rows []resetRow) error {
-	return out.show(rows, func(w io.Writer) error {
-		cells := make([][]string, len(rows))
-		for i, r := range rows {
-			cells[i] = []string{r.Topic, fmt.Sprint(r.Partition), number(r.Committed), fmt.Sprint(r.New)}
-			if r.Clipped {
-				cells[i] = append(cells[i], "("+clippedNote+")")
-			}
-		}
-		return Table(w, "TOPIC PARTITION COMMITTED NEW", cells)
-	})
-}
-
-// clippedNote marks an offset that was outside the partition's range.
-const clippedNote = "limited to the partition's offset range"
-
-// showResetPlan shows the new offsets. A non-nil refusal is the reason why the reset would fail now.
-func showResetPlan(s *session, group string, to resetTarget, rows []resetRow, refusal error) error {
-	if s.embedded != nil {
-		part := command.NewPart("group", group, "could be moved")
-		for _, r := range rows {
-			c := command.Change{What: fmt.Sprintf("%s/%d", r.Topic, r.Partition), New: new(fmt.Sprint(r.New))}
-			c.Volatile = !to.shift && to.Kind != client.AtOffset // changes as records are appended or deleted
-			if r.Committed != nil {
-				c.Old = new(fmt.Sprint(*r.Committed))
-			}
-			if r.Clipped {
-				c.Note = clippedNote
-			}
-			part.Changes = append(part.Changes, c)
-		}
-		return errors.Join(s.out.showPlan(command.Plan{part}, nil), refusal)
-	}
-	if err := showReset(s.out, rows); err != nil {
-		return err
-	}
-	s.out.note("this is only the plan, nothing has changed; add --execute to make the change")
-	if refusal != nil {
-		s.out.note("the change would be refused now: %v", refusal)
-	}
-	return nil
 }

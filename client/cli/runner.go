@@ -21,6 +21,7 @@ type Runner struct{}
 // embedded is one command that a Runner runs. The session finds it in the command's context.
 type embedded struct {
 	command.Target
+	pinned string // of the line
 	plan   command.Plan
 	stderr strings.Builder
 }
@@ -47,6 +48,7 @@ func (Runner) Run(ctx context.Context, t command.Target, l command.Line, input s
 }
 
 func (r *embedded) execute(ctx context.Context, l command.Line, input string) (string, error) {
+	r.pinned = l.Pinned
 	root := &cobra.Command{Use: "kserver", SilenceErrors: true, SilenceUsage: true}
 	root.AddGroup(Group())
 	root.AddCommand(Commands(nil)...)

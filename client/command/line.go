@@ -12,6 +12,8 @@ type Line struct {
 	// Flags are written --name=value, or --name.
 	Flags []string
 	Args  []string
+	// Pinned is that of an earlier plan of this line, or "". It is not among the Words.
+	Pinned string
 }
 
 // Words returns the arguments for the command line parser.

@@ -26,6 +26,13 @@ type PlanPart struct {
 	Undo string `json:"undo,omitempty"`
 	// Title is the heading in the text output. It combines Kind, Name and Done.
 	Title string `json:"-"`
+	// ID tells the resource from an earlier one of the same name, or is "".
+	ID string `json:"-"`
+	// Outcome is a sentence about the effect, which stays true once the change has been made, or "".
+	Outcome string `json:"-"`
+	// Pinned holds what the command has chosen for this moment, such as the latest offsets, or is "". Only the first part has it.
+	// With it in the Line, the command makes the same choices later, or fails if they are no longer possible.
+	Pinned string `json:"-"`
 }
 
 // Change is a value before and after. A missing value is null.
@@ -34,7 +41,8 @@ type Change struct {
 	Old  *string `json:"old"`
 	New  *string `json:"new"`
 	Note string  `json:"note,omitempty"`
-	// Volatile marks a value that changes over time, which Digest ignores: Old if New is nil, else New.
+	// Volatile marks a measurement that changes over time, which Digest ignores: Old if New is nil, else New. It is never for a value
+	// that the command stores; see Pinned.
 	Volatile bool `json:"-"`
 }
 
@@ -80,11 +88,12 @@ func (c Change) Values() (before, after string) {
 	return text(c.Old), text(c.New)
 }
 
-// Digest returns a hash that identifies the plan. It ignores volatile values, such as a record count.
+// Digest returns a hash that identifies the plan. It ignores volatile values, such as a record count, and the text of warnings,
+// which may have such values.
 func (p Plan) Digest() string {
 	h := sha256.New()
 	for _, part := range p {
-		fmt.Fprintf(h, "%q %q\n", part.Title, part.Notes)
+		fmt.Fprintf(h, "%q %q %q %q %d\n", part.Title, part.ID, part.Outcome, part.Notes, len(part.Warnings))
 		for _, loss := range part.Losses {
 			fmt.Fprintf(h, "%q\n", loss.Topic)
 		}
