@@ -65,7 +65,7 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// planTopicDelete shows what would be lost by deleting the topics, and which groups consume them.
+// planTopicDelete shows what would be lost by deleting the topics, and which groups are affected.
 // Kafka has no dry run for this.
 func planTopicDelete(ctx context.Context, s *session, names []string, ifExists bool) error {
 	details, err := s.cluster.adm.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx), names...)
@@ -81,7 +81,7 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		}
 	}
 	var starts, ends kadm.ListedOffsets
-	var readers map[string][]string
+	var groups topicGroups
 	var onDisk disks
 	if len(there) > 0 {
 		if starts, err = client.ListOffsets(ctx, s.cluster.adm.ListStartOffsets, there...); err != nil {
@@ -90,7 +90,7 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		if ends, err = client.ListOffsets(ctx, s.cluster.adm.ListEndOffsets, there...); err != nil {
 			return err
 		}
-		if readers, err = topicReaders(ctx, s.cluster); err != nil {
+		if groups, err = findTopicGroups(ctx, s.cluster); err != nil {
 			return err
 		}
 		partitions := make(kadm.TopicsSet)
@@ -117,18 +117,20 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		}
 		part := command.NewPart("topic", name, r.Done)
 		if details[name].Err == nil {
+			part.ID = details[name].ID.String()
 			part.Remove("partitions", fmt.Sprint(len(details[name].Partitions)))
-			part.Remove("records", recordCount(describeTopic(details[name], starts, ends)))
-			part.MarkVolatile()
+			records := recordCount(describeTopic(details[name], starts, ends))
+			part.Remove("records", records)
+			if records != "0" { // consent to delete an empty topic does not cover one that has come into use
+				part.MarkVolatile()
+			}
 			part.Remove("size on disk", sizeOnDisk(details[name], onDisk))
 			part.MarkVolatile()
 			part.Undo = backups.afterDeletion(name)
 			if loss := systemTopicLoss[name]; loss != "" {
 				part.Note("Warning: without this topic, %s.", loss)
 			}
-			for _, reader := range readers[name] {
-				part.Note("%s", reader)
-			}
+			groups.describeLoss(&part, name)
 		}
 		plan, results = append(plan, part), append(results, r)
 	}
@@ -215,43 +217,4 @@ func checkAuthorized(allowed []kadm.ACLOperation, op kadm.ACLOperation, refusal 
 		return nil
 	}
 	return refusal
-}
-
-// readers returns, by topic, a note on each group that is consuming it.
-func topicReaders(ctx context.Context, cc *clusterClient) (map[string][]string, error) {
-	list, err := cc.listGroups(ctx)
-	if err != nil {
-		return nil, err
-	}
-	byType := make(map[string][]string)
-	for _, g := range list {
-		if g.State != "Empty" && g.State != "Dead" {
-			byType[g.Type] = append(byType[g.Type], g.Name)
-		}
-	}
-	out := make(map[string][]string)
-	add := func(group string, members int, assigned kadm.TopicsSet) {
-		for topic := range assigned {
-			out[topic] = append(out[topic], fmt.Sprintf("Group %s is consuming the topic with %s.", group, count(members, "member")))
-		}
-	}
-	if names := byType["consumer"]; len(names) > 0 {
-		groups, err := cc.adm.DescribeConsumerGroups(ctx, names...)
-		if err != nil {
-			return nil, err
-		}
-		for _, g := range groups.Sorted() {
-			add(g.Group, len(g.Members), g.AssignedPartitions())
-		}
-	}
-	if names := append(byType["classic"], byType[""]...); len(names) > 0 { // old brokers have no types
-		groups, err := cc.adm.DescribeGroups(ctx, names...)
-		if err != nil {
-			return nil, err
-		}
-		for _, g := range groups.Sorted() {
-			add(g.Group, len(g.Members), g.AssignedPartitions())
-		}
-	}
-	return out, nil
 }

@@ -66,7 +66,8 @@ func TestPlansOfGroups(t *testing.T) {
 		t.Error(stderr)
 	}
 	text, _ := u.run(exitOK, "topic", "delete", "t", "--dry-run")
-	if !strings.HasPrefix(text, "topic t could be deleted\n  partitions    1 -> none\n  records       3 -> none\n") || !strings.Contains(text, "  Group g is consuming the topic with 1 member.\n") {
+	if !strings.HasPrefix(text, "topic t could be deleted\n  partitions          1 -> none\n  records             3 -> none\n") ||
+		!strings.Contains(text, "  offsets of group g  1 partition -> none\n  Group g is consuming the topic with 1 member.\n") {
 		t.Error(text)
 	}
 	u.plans("topic nope does not exist\n", "topic", "delete", "nope", "--if-exists")
