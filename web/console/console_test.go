@@ -101,6 +101,9 @@ func (b *browser) admin() *kadm.Client {
 	return kadm.NewClient(client)
 }
 
+// anyStatus makes get and post accept every status.
+const anyStatus = 0
+
 // get reads a page, which has to have this status.
 func (b *browser) get(status int, path string) string {
 	b.t.Helper()
@@ -124,7 +127,7 @@ func (b *browser) read(status int, path string, ask func(at string) (*http.Respo
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	if resp.StatusCode != status {
+	if resp.StatusCode != status && status != anyStatus {
 		b.t.Fatalf("%s: status %d, want %d\n%s", path, resp.StatusCode, status, text)
 	}
 	return string(text)

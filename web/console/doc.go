@@ -23,10 +23,10 @@
 // # Add a change
 //
 // A change is a kserver command, run through Config.Commands. Add an entry to the table in
-// forms.go, with the path, the fields, and their mapping to flags and arguments. form.go shows the
-// form, then the command's plan, and runs the command once the plan is confirmed. The console thus
-// has the same checks and messages as the command line. A link such as
-// /topic/delete?topic={{.Name}} fills in a field.
+// forms.go, with the path, the fields, and their mapping to flags and arguments. The console shows the
+// form, then the command's plan, and runs the command if it still has the plan that is confirmed. The
+// console thus has the same checks and messages as the command line. It refuses a field whose value
+// does not reach the command. A link such as /topic/delete?topic={{.Name}} fills in a field.
 //
 // A change without a plan, such as sending a message, is a func(v *visit) error in the changes table
 // in pages.go, and is served for POST. By then cross-site requests have been rejected, and the form
@@ -51,6 +51,7 @@
 //	messages.go    message search; message.go shows a message, send.go sends a message
 //	send_schemas.go which schemas encode the message that is sent
 //	form.go        forms that run commands; forms.go defines them
+//	form_input.go  what a form accepts; form_plan.go previews and confirms, form_blame.go finds the field of an error
 //	submission.go  one change for a form that is submitted twice
 //	access.go      lists of users, ACLs, quotas, transactions, controllers and features
 //	list.go        server-side search, sorting and pagination

@@ -41,6 +41,12 @@ var forms = []*form{
 			{name: "partitions", label: "Total partitions", kind: numberField, required: true},
 		},
 		line: func(in input) (flags, args []string) { return in.flags("partitions"), []string{in.get("topic")} },
+		check: func(in input) (field, problem string) {
+			if in.get("partitions") == "0" { // to the command, 0 means no change
+				return "partitions", "Enter more partitions than the topic has."
+			}
+			return "", ""
+		},
 		next: topicOf("topic"),
 	},
 	{
@@ -56,7 +62,8 @@ var forms = []*form{
 		about: "The new replicas are copied in the background. An old replica is deleted only when they are in sync.",
 		fields: []field{
 			{name: "topic", label: "Topic", required: true}, partitionList,
-			{name: "to", label: "New replicas", help: "Broker ids, such as 2,3,4. The first is the preferred leader.", required: true},
+			{name: "to", label: "New replicas", kind: numbersField, required: true,
+				help: "Broker ids, such as 2,3,4. The first is the preferred leader."},
 			force,
 		},
 		line: func(in input) (flags, args []string) {
@@ -107,7 +114,7 @@ var forms = []*form{
 		named: "Reset the offsets of group {group}", subject: "group",
 		about: "The group resumes consuming at the new offsets. Stop its members first, or they will overwrite the offsets.",
 		fields: []field{
-			{name: "group", label: "Group", required: true},
+			groupName,
 			{name: "topic", label: "Topic",
 				help: "A topic, or some of its partitions, as in orders/0,3. Leave empty for all topics for which the group has offsets."},
 			{name: "to", label: "Reset to", kind: choiceField, required: true, options: []option{
@@ -129,33 +136,25 @@ var forms = []*form{
 				flags = append(flags, "--shift-by="+client.PlainNumber(in.get("value")))
 			case "offset":
 				flags = append(flags, "--to-offset="+client.PlainNumber(in.get("value")))
-			default:
+			case "datetime":
 				flags = append(flags, "--to-datetime="+withZone(in.get("value")))
 			}
 			return append(flags, "--execute"), []string{in.get("group")}
 		},
-		check: func(in input) (field, problem string) {
-			switch needsValue := in.get("to") != "earliest" && in.get("to") != "latest"; {
-			case needsValue && in.get("value") == "":
-				return "value", "Enter an offset, a time or a number of records."
-			case !needsValue && in.get("value") != "":
-				return "to", "Choose whether the value below is an offset, a time or a number of records, or remove it."
-			}
-			return "", ""
-		},
-		next: groupOf,
+		check: resetHasTarget,
+		next:  groupOf,
 	},
 	{
 		path: "/group/delete", section: "/groups", command: "group delete", title: "Delete a group", named: "Delete group {group}",
 		subject: "group", final: true, direct: true,
-		fields: []field{{name: "group", label: "Group", required: true}},
+		fields: []field{groupName},
 		line:   func(in input) (flags, args []string) { return nil, []string{in.get("group")} },
 		next:   func(input) string { return "/groups" },
 	},
 	{
 		path: "/transaction/abort", section: "/transactions", command: "transaction abort", title: "Abort a transaction",
 		named: "Abort the transaction of {id}", subject: "id", final: true, direct: true,
-		fields: []field{{name: "id", label: "Transactional id", required: true}},
+		fields: []field{{name: "id", label: "Transactional id", required: true, exact: true}},
 		line:   func(in input) (flags, args []string) { return nil, []string{in.get("id")} },
 		next:   func(input) string { return "/transactions" },
 	},
@@ -164,7 +163,7 @@ var forms = []*form{
 		named: "Set the password of user {user}", subject: "user", secret: "New password",
 		about: "You enter the password in the next step. The cluster stores only its hash.",
 		fields: []field{
-			{name: "user", label: "Name", required: true},
+			userName,
 			{name: "mechanism", label: "Mechanisms", kind: choiceField, help: "The user's other mechanisms get the password too.",
 				options: []option{{"", "SCRAM-SHA-256 and SCRAM-SHA-512"},
 					{"scram-sha-256", "SCRAM-SHA-256"}, {"scram-sha-512", "SCRAM-SHA-512"}}},
@@ -176,7 +175,7 @@ var forms = []*form{
 		path: "/user/remove", section: "/users", command: "user remove", title: "Remove a user", named: "Remove user {user}",
 		subject: "user", final: true, direct: true,
 		fields: []field{
-			{name: "user", label: "Name", required: true},
+			userName,
 			{name: "purge", label: "Also remove the user's ACLs and quotas", kind: checkField},
 		},
 		line: func(in input) (flags, args []string) { return in.switches("purge"), []string{in.get("user")} },
@@ -187,9 +186,11 @@ var forms = []*form{
 		about: "Operations that no ACL allows are denied, and deny takes precedence over allow. Read, write, " +
 			"delete and alter imply describe.",
 		fields: []field{
-			{name: "user", label: "User", help: "* for all users.", required: true},
+			{name: "user", label: "User", help: "* for all users.", required: true, exact: true},
 			{name: "host", label: "Host", help: "The client's IP address. Leave empty for any host."},
-			aclKind, aclName, aclPrefixed, aclOperations(true),
+			{name: "kind", label: "Resource type", kind: choiceField, required: true, options: aclKinds},
+			{name: "resource", label: "Resource name", help: "* for all. Leave empty for the cluster.", exact: true},
+			aclPrefixed, aclOperations(true),
 			{name: "deny", label: "Deny these operations instead of allowing them", kind: checkField},
 		},
 		line: func(in input) (flags, args []string) {
@@ -202,11 +203,14 @@ var forms = []*form{
 		path: "/rule/remove", section: "/users", command: "acl remove", title: "Remove ACLs", direct: true,
 		about: "Removes all ACLs that match these fields.",
 		fields: []field{
-			{name: "user", label: "User", help: "Leave empty for all users."},
+			{name: "user", label: "User", help: "Leave empty for all users.", exact: true},
 			{name: "host", label: "Host", help: "* for the ACLs that apply to any host. Leave empty to remove those of single hosts too."},
 			{name: "permission", label: "Permission", kind: choiceField,
 				options: []option{{"", "Allow and deny"}, {"allow", "Allow"}, {"deny", "Deny"}}},
-			aclKind, aclName, aclPrefixed, aclOperations(false),
+			{name: "kind", label: "Resource type", kind: choiceField, options: append([]option{{"", "All types"}}, aclKinds...)},
+			{name: "resource", label: "Resource name", exact: true,
+				help: "Leave empty for all of the user's ACLs of this type. * selects only the ACLs whose name is *."},
+			aclPrefixed, aclOperations(false),
 		},
 		line: func(in input) (flags, args []string) {
 			flags = append(in.flags("user", "host"), in.aclResource()...)
@@ -216,8 +220,8 @@ var forms = []*form{
 			return flags, in["operation"]
 		},
 		check: func(in input) (field, problem string) {
-			if in.get("user") == "" {
-				return aclHasResource(in)
+			if field, _ := aclHasResource(in); field != "" && in.get("user") == "" {
+				return field, "Enter a user, a resource name, or both."
 			}
 			return "", ""
 		},
@@ -225,8 +229,10 @@ var forms = []*form{
 	},
 	{
 		path: "/quota/set", section: "/users", command: "quota set", title: "Set a quota", check: quotaHasOwner,
-		about:  "A quota applies to each broker separately. Clients that exceed it are throttled.",
-		fields: append(quotaOwner, quotaKey, field{name: "value", label: "Limit", kind: numberField, required: true}),
+		about: "A quota applies to each broker separately. Clients that exceed it are throttled.",
+		fields: append(quotaOwner, quotaKey, field{
+			name: "value", label: "Limit", help: "A number. A rate of bytes may have a unit, such as 1MB or 1MiB.", required: true,
+		}),
 		line: func(in input) (flags, args []string) {
 			return in.flags("user", "client-id", "ip"), []string{in.get("quota") + "=" + in.get("value")}
 		},
@@ -332,24 +338,25 @@ var (
 	resourceKind = field{name: "kind", label: "Resource type", kind: choiceField, required: true, options: []option{
 		{"topic", "Topic"}, {"broker", "Broker"}, {"group", "Group"}, {"client-metrics", "Client metrics subscription"},
 	}}
-	resourceName  = field{name: "name", label: "Name", help: "For a broker, enter its id, or default for all brokers.", required: true}
+	resourceName = field{
+		name: "name", label: "Name", help: "For a broker, enter its id, or default for all brokers.", required: true, exact: true,
+	}
+	groupName     = field{name: "group", label: "Group", required: true, exact: true}
+	userName      = field{name: "user", label: "Name", required: true, exact: true}
 	settingKey    = field{name: "key", label: "Setting", required: true, suggest: suggestSettings}
 	fewerReplicas = field{
 		name: "fewer-replicas", label: "Reduce the replication factor if no other broker can take a replica", kind: checkField,
 	}
 	force         = field{name: "force", label: "Accept the risks", kind: checkField}
-	partitionList = field{name: "partition", label: "Partitions", help: "Such as 0,3. Leave empty for all partitions."}
+	partitionList = field{name: "partition", label: "Partitions", kind: numbersField, help: "Such as 0,3. Leave empty for all partitions."}
 	nodeNumber    = field{name: "node", label: "Node id", kind: numberField, required: true}
 
-	aclKind = field{name: "kind", label: "Resource type", kind: choiceField, required: true, options: []option{
-		{"topic", "Topics"}, {"group", "Groups"}, {"transactional-id", "Transactional ids"}, {"cluster", "The cluster"},
-	}}
-	aclName     = field{name: "resource", label: "Resource name", help: "* for all. Leave empty for the cluster."}
+	aclKinds    = []option{{"topic", "Topics"}, {"group", "Groups"}, {"transactional-id", "Transactional ids"}, {"cluster", "The cluster"}}
 	aclPrefixed = field{name: "prefixed", label: "Match the name as a prefix", kind: checkField}
 
 	quotaOwner = []field{
-		{name: "user", label: "User", help: "<default> applies to all users without their own quota."},
-		{name: "client-id", label: "Client id", help: "Alone, or together with a user."},
+		{name: "user", label: "User", help: "<default> applies to all users without their own quota.", exact: true},
+		{name: "client-id", label: "Client id", help: "Alone, or together with a user.", exact: true},
 		{name: "ip", label: "IP address", help: "Cannot be combined with a user or a client id."},
 	}
 	quotaKey = field{name: "quota", label: "Quota", kind: choiceField, required: true, options: quotaOptions()}
@@ -379,6 +386,25 @@ func withZone(text string) string {
 	return text
 }
 
+func resetHasTarget(in input) (field, problem string) {
+	to, value := in.get("to"), client.PlainNumber(in.get("value"))
+	switch needsValue := to != "earliest" && to != "latest"; {
+	case needsValue && value == "":
+		return "value", "Enter an offset, a time or a number of records."
+	case !needsValue && value != "":
+		return "to", "Choose whether the value below is an offset, a time or a number of records, or remove it."
+	case to == "offset" && !isNumber(value, 63):
+		return "value", "Enter an offset, such as 1200."
+	case to == "shift-by" && !isNumber(strings.TrimPrefix(strings.TrimPrefix(value, "+"), "-"), 62):
+		return "value", "Enter a number of records, such as 100 or -100."
+	case to == "datetime":
+		if _, err := client.ParseTime(strings.TrimPrefix(in.get("value"), "@"), time.Now()); err != nil {
+			return "value", sentence(err.Error())
+		}
+	}
+	return "", ""
+}
+
 func aclHasResource(in input) (field, problem string) {
 	if in.get("kind") != "cluster" && in.get("resource") == "" {
 		return "resource", "Enter a name, or * for all."
@@ -395,14 +421,16 @@ func quotaHasOwner(in input) (field, problem string) {
 
 // aclResource returns the flags that select the resource of an ACL.
 func (in input) aclResource() []string {
-	kind, name := in.get("kind"), in.get("resource")
-	if kind == "cluster" {
-		return []string{"--cluster"}
-	}
-	if name == "" {
+	switch kind, name := in.get("kind"), in.get("resource"); {
+	case kind == "":
 		return nil
+	case kind == "cluster":
+		return []string{"--cluster"}
+	case name == "":
+		return []string{"--resource-type=" + kind}
+	default:
+		return append([]string{"--" + kind + "=" + name}, in.switches("prefixed")...)
 	}
-	return append([]string{"--" + kind + "=" + name}, in.switches("prefixed")...)
 }
 
 // topicOf returns a function that gives the page of the topic named in a field.

@@ -37,6 +37,9 @@ type messageHeader struct {
 
 func (m messagePage) Moment() string { return moment(m.Time) }
 
+// Fingerprint goes with the form that sends the message again.
+func (m messagePage) Fingerprint() string { return fingerprint(m.Record) }
+
 // Withheld says why the message cannot be sent again, or returns "".
 func (m messagePage) Withheld() string { return withheld[m.Outcome] }
 
@@ -112,7 +115,7 @@ func showMessage(v *visit) (any, error) {
 func newMessagePage(v *visit, topic string, r *records.Record) (messagePage, error) {
 	v.Title = fmt.Sprintf("Message %d of %s/%d", r.Offset, topic, r.Partition)
 	v.Tabs = topicTabs(topic)
-	m := messagePage{Record: r, Topic: topic, To: topic}
+	m := messagePage{Record: r, Topic: topic, To: v.copyTarget(topic)}
 	m.Key, m.Value = r.Show(topic, v.messageSchemas())
 	m.Key.Truncate(maxPageText)
 	m.Value.Truncate(maxPageText)

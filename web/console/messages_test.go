@@ -53,9 +53,10 @@ func TestSendMessage(t *testing.T) {
 	shows(t, b.get(http.StatusOK, follow(t, sent, "Edit and resend")), "a\n&lt;b&gt;\n</textarea>", "source=shop\nempty=\n</textarea>", `value="2"`)
 
 	form.Set("tombstone", "1")
+	form.Del("value")
 	shows(t, b.post(http.StatusOK, "/messages/send", form), "Its offset is 1.", "<p>null</p>")
 	form.Set("partition", "3")
-	shows(t, b.post(http.StatusUnprocessableEntity, "/messages/send", form), "has no partition 3, only 0 to 2", "source=shop")
+	shows(t, b.post(http.StatusUnprocessableEntity, "/messages/send", form), "Enter a partition from 0 to 2", "source=shop")
 	form.Set("headers", "no")
 	shows(t, b.post(http.StatusUnprocessableEntity, "/messages/send", form), "Write it as name=value")
 }

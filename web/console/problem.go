@@ -94,8 +94,9 @@ func explain(err error) *failure {
 	return say(http.StatusInternalServerError, "%s", err)
 }
 
-// terminalAdvice matches the advice of a command which only lists names, because the console has pages for that, and of a timeout.
-var terminalAdvice = lazy.Regexp(`; kserver \w+ list lists [^;]*| \(--timeout\)`)
+// terminalAdvice matches the advice of a command which only lists names, because the console has pages for that, and a flag in
+// brackets.
+var terminalAdvice = lazy.Regexp(`; kserver \w+ list lists [^;]*| \(--[a-z-]+\)`)
 
 // forPage returns the message of a command without what belongs on a terminal.
 func forPage(f *client.Failure) string {

@@ -5,7 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -13,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/client"
 	"kserver/client/command"
 	"kserver/client/records"
 	"kserver/client/records/payload"
@@ -94,7 +98,7 @@ func showSend(v *visit) (any, error) {
 
 // editable reports whether the form can represent a message exactly.
 func editable(r *records.Record) bool {
-	text := func(b []byte) bool { return utf8.Valid(b) && !strings.ContainsAny(string(b), "\x00\r") }
+	text := func(b []byte) bool { return survivesForm(string(b)) }
 	ok := text(r.Key) && text(r.Value) && (r.Key == nil || len(r.Key) > 0) && len(r.Value) < maxFormBytes/4
 	for _, h := range r.Headers {
 		ok = ok && h.Value != nil && text(h.Value) && h.Name != "" && text([]byte(h.Name)) && !strings.ContainsAny(h.Name, "=\n") &&
@@ -105,6 +109,9 @@ func editable(r *records.Record) bool {
 
 // record returns the message, with its key and value encoded.
 func (d draft) record() (r draftRecord, err error) {
+	if d.Tombstone && d.Value != "" {
+		return r, problem(http.StatusBadRequest, "A tombstone has no value. Clear the value, or uncheck “Tombstone”.")
+	}
 	for header := range strings.Lines(d.Headers) {
 		if header = strings.TrimSuffix(header, "\n"); header == "" {
 			continue
@@ -130,15 +137,11 @@ func (d draft) produce(v *visit, r draftRecord) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	listed, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &d.Topic}}}).RequestWith(v.ctx, v.cluster.Client)
-	if err != nil {
-		return "", err
-	}
-	if len(listed.Topics) == 1 && listed.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
-		return "", problem(http.StatusNotFound, "There is no topic %s.", d.Topic) // produce would create it
-	}
 	if d.Partition == "" && d.Key == d.OldKey { // its producer may choose partitions by another rule
 		d.Partition = d.OldPartition
+	}
+	if err := d.checkDestination(v); err != nil {
+		return "", err
 	}
 	line := command.Line{
 		Command: []string{"produce"}, Args: []string{d.Topic},
@@ -147,14 +150,49 @@ func (d draft) produce(v *visit, r draftRecord) (string, error) {
 	}
 	output, err := v.handler.commands.Run(v.ctx, command.Target{Client: v.cluster.Client, Timeout: web.RequestTimeout}, line, string(input))
 	v.handler.gate.Changed(v.caller, "produce", d.Topic, err)
-	if errors.Is(err, kerr.MessageTooLarge) { // the command's advice is a flag
-		err = problem(http.StatusRequestEntityTooLarge, "The message exceeds max.message.bytes of the topic %s.", d.Topic)
+	return output, d.sendError(v, err)
+}
+
+// checkDestination refuses a topic that produce would create, and a partition that the topic lacks.
+func (d draft) checkDestination(v *visit) error {
+	listed, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &d.Topic}}}).RequestWith(v.ctx, v.cluster.Client)
+	if err != nil {
+		return err
 	}
-	return output, err
+	for _, t := range listed.Topics {
+		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			return problem(http.StatusNotFound, "There is no topic %s.", d.Topic)
+		}
+		named := func(p kmsg.MetadataResponseTopicPartition) bool { return strconv.Itoa(int(p.Partition)) == d.Partition }
+		if t.ErrorCode == 0 && d.Partition != "" && !slices.ContainsFunc(t.Partitions, named) {
+			return problem(http.StatusUnprocessableEntity, "Enter a partition from 0 to %d, or none.", len(t.Partitions)-1)
+		}
+	}
+	return nil
+}
+
+// sendError words an error of kserver produce for a page.
+func (d draft) sendError(v *visit, err error) error {
+	if lost, ok := errors.AsType[*command.Unconfirmed](err); ok {
+		reason := "The cluster did not respond."
+		if client.ExitCode(lost) == client.ExitFailed {
+			reason = sentence(errorMessage(lost))
+		}
+		return v.unconfirmed(messageSearch{Topic: d.Topic}.with(),
+			reason+" It is not known whether the message was stored. Look for it among the topic's messages before you send it again.")
+	}
+	switch {
+	case errors.Is(err, kerr.MessageTooLarge): // the command's advice is a flag
+		return problem(http.StatusRequestEntityTooLarge, "The message exceeds max.message.bytes of the topic %s.", d.Topic)
+	case errors.Is(err, kerr.InvalidRecord), errors.Is(err, kerr.PolicyViolation):
+		return problem(http.StatusUnprocessableEntity, "%s", sentence(errorMessage(err)))
+	}
+	return err
 }
 
 // sendMessage produces the message in the form and redirects to it, or only shows its preview.
 func sendMessage(v *visit) error {
+	v.form = v.PostForm // the URL may name the message that is being edited
 	d := newDraft(v)
 	v.Title, v.Tabs, v.section = "Send a message", topicTabs(d.Topic), "/topics"
 	if d.Topic == "" {
@@ -173,7 +211,7 @@ func sendMessage(v *visit) error {
 		}
 	}
 	d.Problem = errorMessage(err)
-	return v.handler.render(v, http.StatusUnprocessableEntity, "send", d)
+	return v.handler.render(v, formStatus(err), "send", d)
 }
 
 // sendAgain sends a copy of a message. After a failure, it shows the message's page again.
@@ -183,8 +221,7 @@ func sendAgain(v *visit) error {
 	if err != nil {
 		return err
 	}
-	to := cmp.Or(strings.TrimSpace(v.form.Get("to")), topic)
-	failed := sendCopy(v, topic, r, to)
+	failed := sendCopy(v, topic, r)
 	if failed == nil {
 		return nil
 	}
@@ -192,16 +229,34 @@ func sendAgain(v *visit) error {
 	if err != nil {
 		return err
 	}
-	page.To, page.Problem = to, errorMessage(failed)
+	page.Problem = errorMessage(failed)
 	return v.handler.render(v, explain(failed).status, "message", page)
 }
 
-// sendCopy produces a copy of a message, with the current time. In its own topic, the copy keeps the partition.
-func sendCopy(v *visit, topic string, r *records.Record, to string) error {
-	if r.Outcome != "" {
-		return problem(http.StatusConflict, "%s", withheld[r.Outcome])
+// copyTarget returns the topic that a message of topic is sent to again.
+func (v *visit) copyTarget(topic string) string {
+	if !v.form.Has("to") {
+		return topic
 	}
-	d, record := draft{Topic: to}, draftRecord{Key: r.Key, Value: r.Value}
+	return strings.TrimSpace(v.form.Get("to"))
+}
+
+// fingerprint tells a message from another that has taken its offset.
+func fingerprint(r *records.Record) string {
+	return fmt.Sprintf("%d-%x-%x", r.Time.UnixMilli(), crc32.ChecksumIEEE(r.Key), crc32.ChecksumIEEE(r.Value))
+}
+
+// sendCopy produces a copy of a message, with the current time. In its own topic, the copy keeps the partition.
+func sendCopy(v *visit, topic string, r *records.Record) error {
+	d, record := draft{Topic: v.copyTarget(topic)}, draftRecord{Key: r.Key, Value: r.Value}
+	switch {
+	case v.form.Has("shown") && v.form.Get("shown") != fingerprint(r): // the topic was created again, or the log was truncated
+		return problem(http.StatusConflict, "Nothing was sent: this offset now has another message, which this page shows.")
+	case r.Outcome != "":
+		return problem(http.StatusConflict, "%s", withheld[r.Outcome])
+	case d.Topic == "":
+		return problem(http.StatusUnprocessableEntity, "Enter a topic.")
+	}
 	if d.Topic == topic {
 		d.Partition = strconv.Itoa(int(r.Partition))
 	}
@@ -216,7 +271,8 @@ func sendCopy(v *visit, topic string, r *records.Record, to string) error {
 		return err
 	}
 	if d.Topic != topic { // the user may not be allowed to read the copy
-		return v.done(messageAddress("/message", topic, r.Partition, r.Offset), "A copy was sent to "+d.Topic+".")
+		original := messageAddress("/message", topic, r.Partition, r.Offset)
+		return v.done(original+"&to="+url.QueryEscape(d.Topic), "A copy was sent to "+d.Topic+".")
 	}
 	return d.sent(v, output)
 }

@@ -2,7 +2,9 @@ package console
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 )
 
@@ -13,7 +15,7 @@ const maxSubmissions = 4096
 type submission struct {
 	// The lock is held while a request handles the form.
 	sync.Mutex
-	// path and notice are the arguments of visit.done, or "" until the change has been made.
+	// path and notice are the response to a repetition, or "" while the change has certainly not been made.
 	path, notice string
 }
 
@@ -52,4 +54,15 @@ func (s *submissions) once(change func(v *visit) error) func(v *visit) error {
 		}
 		return change(v)
 	}
+}
+
+// errUnconfirmed is the cause of the errors of visit.unconfirmed.
+var errUnconfirmed = errors.New("the cluster has not confirmed the change")
+
+// unconfirmed returns the error of a change that may have been made. The same form does not make it again, but leads to path, where
+// the user can check it.
+func (v *visit) unconfirmed(path, message string) error {
+	v.submission.path, v.submission.notice = path, message
+	v.cluster.invalidate()
+	return &failure{status: http.StatusGatewayTimeout, message: message, cause: errUnconfirmed}
 }
