@@ -12,7 +12,8 @@ import (
 
 // Links within the repository point to existing files and headings.
 func TestLinks(t *testing.T) {
-	for _, p := range append(manual(t), pages(t, "ARCHITECTURE.md", "CONTRIBUTING.md", "*/DESIGN.md", "*/README.md", "*/*/README.md")...) {
+	others := pages(t, "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "*/DESIGN.md", "*/README.md", "*/*/README.md")
+	for _, p := range append(manual(t), others...) {
 		for _, link := range p.links {
 			u, err := url.Parse(link)
 			if err != nil {
