@@ -3,7 +3,7 @@ package web
 import (
 	"crypto/rand"
 	"net/http"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 )
@@ -27,48 +27,62 @@ func (s *session) expired(now time.Time) bool {
 
 // Sessions holds the open login sessions, in memory. A random cookie value identifies each session.
 type Sessions struct {
-	cookieName string
+	cookieName CookieName
 
 	mu   sync.Mutex
 	open map[string]*session // by cookie value
 }
 
 // NewSessions returns an empty set of sessions that uses the named cookie.
-func NewSessions(cookieName string) *Sessions {
+func NewSessions(cookieName CookieName) *Sessions {
 	return &Sessions{cookieName: cookieName, open: make(map[string]*session)}
 }
 
 // Begin opens a session and sets its cookie. The caller must have verified the credentials. site is a
 // URL of this server as the browser knows it, such as Origin returns.
 func (s *Sessions) Begin(w http.ResponseWriter, site string, c Credentials) {
-	http.SetCookie(w, s.cookie(site, s.add(c), 0))
+	cookie := s.cookie(site)
+	cookie.Value = s.add(c)
+	http.SetCookie(w, cookie)
 }
 
 // Find returns the credentials of the request's session, or false if it has none or the session has
 // expired. If active is true, the request resets the idle timeout; background polling should not.
 func (s *Sessions) Find(r *http.Request, active bool) (Credentials, bool) {
-	cookie, err := r.Cookie(s.cookieName)
-	if err != nil {
+	own := s.ownCookies(r)
+	if len(own) == 0 {
 		return Credentials{}, false
 	}
-	return s.find(cookie.Value, active)
+	return s.find(own[0].Value, active)
 }
 
-// End closes the request's session, if it has one, and deletes the cookie.
+// End closes the request's sessions, and deletes their cookies.
 func (s *Sessions) End(w http.ResponseWriter, r *http.Request) {
-	if cookie, err := r.Cookie(s.cookieName); err == nil {
+	for _, own := range s.ownCookies(r) {
 		s.mu.Lock()
-		delete(s.open, cookie.Value)
+		delete(s.open, own.Value)
 		s.mu.Unlock()
+		deletion := s.cookie(Origin(r))
+		deletion.Name, deletion.MaxAge = own.Name, -1
+		http.SetCookie(w, deletion)
 	}
-	http.SetCookie(w, s.cookie(Origin(r), "", -1))
 }
 
-func (s *Sessions) cookie(site, value string, maxAge int) *http.Cookie {
-	return &http.Cookie{
-		Name: s.cookieName, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true,
-		Secure: strings.HasPrefix(site, "https:"), SameSite: http.SameSiteStrictMode,
-	}
+func (s *Sessions) cookie(site string) *http.Cookie {
+	cookie := s.cookieName.For(site)
+	cookie.Path, cookie.SameSite = "/", http.SameSiteStrictMode
+	return cookie
+}
+
+// ownCookies returns the request's cookies that name a session of this server, the latest login first.
+// There are several if the user has logged in through several ports.
+func (s *Sessions) ownCookies(r *http.Request) []*http.Cookie {
+	cookies := s.cookieName.In(r)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	cookies = slices.DeleteFunc(cookies, func(c *http.Cookie) bool { return s.open[c.Value] == nil })
+	slices.SortFunc(cookies, func(a, b *http.Cookie) int { return s.open[b.Value].created.Compare(s.open[a.Value].created) })
+	return cookies
 }
 
 // add stores a new session, and removes those that have expired.

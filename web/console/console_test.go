@@ -71,7 +71,17 @@ func consoleOf(t *testing.T, broker *cluster.Broker, cfg *configs.Broker) *brows
 // browse opens a console.
 func browse(t *testing.T, address string, cfg Config) *browser {
 	t.Helper()
-	c, err := Open([]string{"http://127.0.0.1:0"}, 256)
+	jar, err := cookiejar.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &browser{t: t, console: serveAt(t, "http://127.0.0.1:0", cfg), client: &http.Client{Jar: jar}, address: address}
+}
+
+// serveAt runs a console until the end of the test.
+func serveAt(t *testing.T, listener string, cfg Config) *Console {
+	t.Helper()
+	c, err := Open([]string{listener}, 256)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,11 +93,7 @@ func browse(t *testing.T, address string, cfg Config) *browser {
 			t.Error(err)
 		}
 	})
-	jar, err := cookiejar.New(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &browser{t: t, console: c, client: &http.Client{Jar: jar}, address: address}
+	return c
 }
 
 // admin returns a separate admin client for the broker.

@@ -16,6 +16,39 @@ import (
 	"kserver/web"
 )
 
+const loginHeading = "<h1>Log in</h1>"
+
+// openWithPasswords starts a broker whose console has the users ann and bob. Its first listener needs no login.
+func openWithPasswords(t *testing.T) *browser {
+	t.Helper()
+	broker, _, _ := startBroker(t, "listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "PLAIN",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config",
+		`org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="secret" user_bob="secret";`)
+	to := web.Cluster{Seeds: []string{addressOf(broker, "SASL_PLAINTEXT")}, Mechanism: "PLAIN"}
+	return browse(t, addressOf(broker, "PLAINTEXT"), Config{Cluster: to})
+}
+
+func passwordOf(user string) url.Values { return url.Values{"user": {user}, "password": {"secret"}} }
+
+// logIn returns the page that follows the login of a user of openWithPasswords.
+func (b *browser) logIn(user, next string) string {
+	b.t.Helper()
+	form := passwordOf(user)
+	form.Set("next", next)
+	return b.post(http.StatusOK, loginPath, form)
+}
+
+// restartConsole replaces the console by a new one at the same address.
+func (b *browser) restartConsole() {
+	b.t.Helper()
+	old, addresses := b.console.handler, b.console.URLs()
+	if err := b.console.Close(); err != nil {
+		b.t.Fatal(err)
+	}
+	b.client.CloseIdleConnections()
+	b.console = serveAt(b.t, addresses[0], Config{Cluster: old.cluster})
+}
+
 // Users log in with their Kafka password and get their own permissions.
 func TestLogin(t *testing.T) {
 	b := open(t, "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"kserver/security/sso"
@@ -16,7 +15,7 @@ const (
 	signOnPath = "/login/provider"
 	// callbackPath is the only address that the provider needs to know. It leads there after a logout too.
 	callbackPath  = "/login/callback"
-	attemptCookie = "kserver_login"
+	attemptCookie = web.CookieName("kserver_login")
 	// attemptTimeout is how long a person has for the provider's pages.
 	attemptTimeout = 15 * time.Minute
 	// maxNextBytes keeps the attempt within the 4 KiB that browsers allow for a cookie.
@@ -32,22 +31,23 @@ type attempt struct {
 
 func (a attempt) cookie(maxAge int) *http.Cookie {
 	text, _ := json.Marshal(a) // it has only strings
-	return &http.Cookie{
-		Name: attemptCookie, Value: base64.RawURLEncoding.EncodeToString(text), Path: callbackPath, MaxAge: maxAge, HttpOnly: true,
-		Secure:   strings.HasPrefix(a.Callback, "https:"),
-		SameSite: http.SameSiteLaxMode, // the callback comes from the provider's site
-	}
+	cookie := attemptCookie.For(a.Callback)
+	cookie.Value, cookie.Path, cookie.MaxAge = base64.RawURLEncoding.EncodeToString(text), callbackPath, maxAge
+	cookie.SameSite = http.SameSiteLaxMode // the callback comes from the provider's site
+	return cookie
 }
 
-// attemptOf returns the browser's login in progress, or false if the callback r does not belong to it.
-func attemptOf(r *http.Request) (a attempt, ok bool) {
-	cookie, err := r.Cookie(attemptCookie)
-	if err != nil {
-		return a, false
+// attemptOf returns the browser's login in progress to which the callback r belongs, or false.
+func attemptOf(r *http.Request) (attempt, bool) {
+	query := r.URL.Query()
+	for _, cookie := range attemptCookie.In(r) {
+		var a attempt
+		text, err := base64.RawURLEncoding.DecodeString(cookie.Value)
+		if err == nil && json.Unmarshal(text, &a) == nil && a.Matches(query) {
+			return a, true
+		}
 	}
-	text, err := base64.RawURLEncoding.DecodeString(cookie.Value)
-	ok = err == nil && json.Unmarshal(text, &a) == nil && a.Matches(r.URL.Query())
-	return a, ok
+	return attempt{}, false
 }
 
 // beginSignOn sends the browser to the provider. It is a POST, so that no other site can start a login, and
@@ -79,7 +79,7 @@ func (h *handler) finishSignOn(w http.ResponseWriter, r *http.Request) {
 		h.renderLogin(w, r, http.StatusForbidden, form)
 		return
 	}
-	http.SetCookie(w, attempt{}.cookie(-1))
+	http.SetCookie(w, a.cookie(-1))
 	user, err := h.redeem(r, a)
 	if err != nil {
 		h.renderLogin(w, r, http.StatusForbidden, loginForm{Next: a.Next, Problem: explain(err).message})
