@@ -56,40 +56,52 @@ func (h *handler) credentials(r *http.Request) (web.Credentials, web.Caller, err
 }
 
 // askForLogin responds to a request for which credentials failed. It redirects to the login form,
-// which then returns to the requested page. That is also right for a wrong Authorization header,
-// which may be meant for a proxy. The console never sends a Basic challenge: a browser would then
-// repeat the password by itself, also after a logout. If the token of a session has failed, the
-// form is shown at once, with the reason.
+// which then returns to the requested page or the submitted form. That is also right for a wrong
+// Authorization header, which may be meant for a proxy. The console never sends a Basic challenge: a
+// browser would then repeat the password by itself, also after a logout. If the token of a session has
+// failed, the form is shown at once, with the reason.
 func (h *handler) askForLogin(w http.ResponseWriter, r *http.Request, err error) {
 	if errors.Is(err, web.ErrBusy) {
 		h.fail(&visit{Request: r, w: w, handler: h}, err)
 		return
 	}
-	to, next := loginPath, ""
-	if r.Method == http.MethodGet && r.URL.Path != "/" {
-		next = r.URL.RequestURI()
-		to += "?next=" + url.QueryEscape(next)
-	}
+	form := loginForm{Next: wayBack(r), Unsent: r.Method == http.MethodPost}
 	if f, ok := errors.AsType[*failure](err); ok {
 		if errors.Is(f, sso.ErrLoggedOut) {
 			h.sessions.End(w, r)
 		}
-		h.renderLogin(w, r, f.status, loginForm{Next: next, Problem: f.message})
+		form.Problem = f.message
+		h.renderLogin(w, r, f.status, form)
 		return
 	}
-	http.Redirect(w, r, to, http.StatusSeeOther)
+	http.Redirect(w, r, form.address(), http.StatusSeeOther)
 }
 
 // loginForm is the data of login.html.
 type loginForm struct {
 	Next, User, Problem string
+	// Unsent reports that a submitted form was turned away, before it changed anything.
+	Unsent bool
 	// renderLogin sets the ways to log in. Issuer is "" without single sign-on.
 	Issuer    string
 	Passwords bool
 }
 
+// address returns the URL at which showLogin shows the form.
+func (f loginForm) address() string {
+	if f.Next == "" {
+		return loginPath
+	}
+	address := loginPath + "?next=" + url.QueryEscape(f.Next)
+	if f.Unsent {
+		address += "&unsent"
+	}
+	return address
+}
+
 func (h *handler) showLogin(w http.ResponseWriter, r *http.Request) {
-	h.renderLogin(w, r, http.StatusOK, loginForm{Next: r.URL.Query().Get("next")})
+	query := r.URL.Query()
+	h.renderLogin(w, r, http.StatusOK, loginForm{Next: query.Get("next"), Unsent: query.Has("unsent")})
 }
 
 func (h *handler) renderLogin(w http.ResponseWriter, r *http.Request, status int, form loginForm) {
@@ -163,7 +175,10 @@ func (h *handler) logoutIfRejected(v *visit, err error) bool {
 	if !h.loginRequired() || !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		return false
 	}
+	if v.Method == http.MethodPost && v.cluster != nil { // the change has begun, so the user must see its error
+		return false
+	}
 	h.sessions.End(v.w, v.Request)
-	http.Redirect(v.w, v.Request, loginPath, http.StatusSeeOther)
+	h.askForLogin(v.w, v.Request, web.ErrUnauthenticated)
 	return true
 }
