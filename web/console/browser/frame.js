@@ -32,13 +32,16 @@ const looks = [
 	{ name: "narrow-dark", width: 360, scheme: "dark", axe: true },
 ];
 
-/** Starts a Chromium that contacts no other site by itself. */
-export function launchBrowser() {
+/**
+ * Starts a Chromium that contacts no other site by itself.
+ * @param {string[]} flags of Chromium
+ */
+export function launchBrowser(flags = []) {
 	return chromium.launch({
 		executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
 		args: [
 			"--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update",
-			"--disable-sync",
+			"--disable-sync", ...flags,
 		],
 	});
 }
@@ -46,8 +49,9 @@ export function launchBrowser() {
 /**
  * Starts a broker with a console and a browser. The broker is not in UTC, and no page may depend on that.
  * @param {Record<string, string>} settings of the broker
+ * @param {string[]} flags of Chromium
  */
-export async function open(settings = {}) {
+export async function open(settings = {}, flags = []) {
 	assert(binary, "KSERVER_BINARY names no program");
 	const home = await mkdtemp(join(tmpdir(), "kserver-console-"));
 	const all = {
@@ -70,7 +74,7 @@ export async function open(settings = {}) {
 		});
 	});
 	let at = await launch();
-	const browser = await launchBrowser();
+	const browser = await launchBrowser(flags);
 	const context = await browser.newContext({ viewport: { width: 1280, height: 900 } });
 
 	/**
