@@ -11,7 +11,7 @@
 //	search.go   the search: several partitions merged by timestamp
 //	cursor.go   one partition, forward or backward
 //	topic.go    fetch requests
-//	match.go    which records match; text.go finds text, filter.go compares fields
+//	match.go    which records match; key.go finds keys, text.go finds text, filter.go compares fields
 //	outcome.go  which of the records found were aborted
 //	place.go    places as text
 //	schemas.go  the schemas that a registry stores in the cluster

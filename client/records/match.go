@@ -2,17 +2,11 @@ package records
 
 import (
 	"bytes"
-	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"iter"
 	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
@@ -24,24 +18,16 @@ type matcher struct {
 	topic   string
 	schemas payload.Schemas
 
-	// keys are the encodings of the wanted key: the text itself, a number in 4 or 8 bytes, or the raw
-	// bytes that 0x and hexadecimal digits give. registered are those that follow the header of a
-	// schema registry, and need no schema. shownKey is the key, normalized like a phrase.
-	keys, registered [][]byte
-	shownKey         []byte
-	text             phrase
-	filter           []condition
+	key    *wantedKey // nil for any key
+	text   phrase
+	filter []condition
 
 	// problem is the first reason why a key or value could not be decoded.
 	problem atomic.Pointer[string]
 }
 
-const (
-	// registryHeader is the size of a schema registry's header: a zero byte and the schema ID.
-	registryHeader = 5
-	// maxPattern limits the bytes of the text and of the filter of a query.
-	maxPattern = 4 << 10
-)
+// maxPattern limits the bytes of the text and of the filter of a query.
+const maxPattern = 4 << 10
 
 func newMatcher(q Query) (*matcher, error) {
 	if len(q.Text) > maxPattern || len(q.Filter) > maxPattern {
@@ -53,45 +39,17 @@ func newMatcher(q Query) (*matcher, error) {
 	}
 	m := &matcher{topic: q.Topic, schemas: q.Schemas, text: newPhrase(q.Text), filter: filter}
 	if q.Key != "" {
-		m.setKey(q.Key)
+		m.key = newWantedKey(q.Key)
 	}
 	return m, nil
 }
 
-func (m *matcher) setKey(key string) {
-	m.keys, m.shownKey = [][]byte{[]byte(key)}, squeeze(unescape([]byte(key)))
-	avro := binary.AppendVarint(nil, int64(len(key)))
-	m.registered = [][]byte{append(avro, key...), []byte(strconv.Quote(key))}
-	if n, err := strconv.ParseInt(key, 10, 64); err == nil {
-		if int64(int32(n)) == n {
-			m.keys = append(m.keys, binary.BigEndian.AppendUint32(nil, uint32(n)))
-		}
-		m.keys = append(m.keys, binary.BigEndian.AppendUint64(nil, uint64(n)))
-		m.registered = append(m.registered, binary.AppendVarint(nil, n))
-	}
-	if digits, ok := strings.CutPrefix(key, "0x"); ok {
-		if b, err := hex.DecodeString(digits); err == nil {
-			m.keys = append(m.keys, b)
-		}
-	}
-}
-
-// usualPartitions returns the partitions that Kafka's default partitioner chooses for the key.
-func (m *matcher) usualPartitions(count int) map[int32]bool {
-	usual := make(map[int32]bool)
-	choose := kgo.StickyKeyPartitioner(nil).ForTopic(m.topic)
-	for _, key := range m.keys {
-		usual[int32(choose.Partition(&kgo.Record{Key: key}, count))] = true
-	}
-	return usual
-}
-
 // selects reports whether the query has a key, a text or a filter. Only then are records decoded.
-func (m *matcher) selects() bool { return m.keys != nil || len(m.text.typed) > 0 || len(m.filter) > 0 }
+func (m *matcher) selects() bool { return m.key != nil || len(m.text.typed) > 0 || len(m.filter) > 0 }
 
 func (m *matcher) wants(r *recordbatch.Record) bool {
 	c := candidate{matcher: m, record: r}
-	if m.keys != nil && !c.hasKey() {
+	if m.key != nil && !c.hasKey() {
 		return false
 	}
 	for _, cond := range m.filter {
@@ -153,24 +111,6 @@ func showHeader(value []byte) shown {
 	}
 	s := payload.Header(value)
 	return shown{text: []byte(s.Text), format: s.Format}
-}
-
-func (c *candidate) hasKey() bool {
-	key := c.record.Key
-	is := func(encodings [][]byte, key []byte) bool {
-		return slices.ContainsFunc(encodings, func(k []byte) bool { return bytes.Equal(k, key) })
-	}
-	if len(key) == 0 {
-		return false
-	}
-	if is(c.keys, key) || len(key) > registryHeader && key[0] == 0 && is(c.registered, key[registryHeader:]) {
-		return true
-	}
-	s := c.show(keyPart)
-	if s.format == asText && !payload.StartsLikeJSON(s.text) {
-		return false // in plain text, white space and backslashes count
-	}
-	return bytes.Equal(squeeze(unescape(s.text)), c.shownKey)
 }
 
 func (c *candidate) hasText() bool {

@@ -20,8 +20,8 @@ type Query struct {
 	// Back finds the newest records first.
 	Back bool
 	// Key, Text and Filter select records by what package payload shows of them. A record must match
-	// all that are set. Key is the whole key. Text is a part of the key, the value or a header; it is
-	// case-sensitive, but ignores how JSON is indented and escaped.
+	// all that are set. Key is the whole key, or the start of a long one and "…". Text is a part of the
+	// key, the value or a header; it is case-sensitive, but ignores how JSON is indented and escaped.
 	Key, Text string
 	// Filter is a list of conditions, such as: status=FAILED items.price>=10 header.source~shop. A
 	// field is a path in the value, or starts with "key", "value" or "header".

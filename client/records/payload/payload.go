@@ -3,7 +3,6 @@ package payload
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
@@ -51,9 +50,8 @@ type Input struct {
 const (
 	// maxBytes limits the input that is decoded. It exceeds a broker's default message.max.bytes.
 	maxBytes = 2 << 20
-	// maxText limits the text of a decoded value, and maxDump limits the bytes shown in a hex dump.
+	// maxText limits the text of a decoded value.
 	maxText = 4 << 20
-	maxDump = 4 << 10
 )
 
 // Show detects the format of in and decodes it. schemas may be nil.
@@ -159,13 +157,6 @@ func number(b []byte) (Shown, bool) {
 		return Shown{Format: "64-bit number", Text: strconv.FormatInt(int64(binary.BigEndian.Uint64(b)), 10)}, true
 	}
 	return Shown{}, false
-}
-
-// dump shows bytes in hexadecimal and as text, side by side.
-func dump(b []byte) Shown {
-	s := Shown{Format: formatBytes, Cut: len(b) > maxDump}
-	s.Text = hex.Dump(b[:min(len(b), maxDump)])
-	return s
 }
 
 // safely calls a decoder and converts a panic into an error, so that a malformed record cannot crash
