@@ -20,6 +20,20 @@ import (
 	"kserver/schema"
 )
 
+func TestInterpretedBytesAreLabelled(t *testing.T) {
+	b := open(t, "num.partitions", "1")
+	b.produce(
+		keySchema(avroLong, `"long"`),
+		&kgo.Record{Topic: "t", Key: []byte("41"), Value: []byte(`"plain"`), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("40")}}},
+		&kgo.Record{Topic: "t", Key: []byte{0, 0, 0, 42}, Value: []byte{1, 2, 3}},
+		&kgo.Record{Topic: "t", Key: []byte{0, 0, 0, 0, 0, 0, 0, 43}, Headers: []kgo.RecordHeader{{Key: "h", Value: []byte{0, 0, 0, 44}}}},
+		&kgo.Record{Topic: "t", Key: binary.AppendVarint(withSchema(avroLong), 45)},
+	)
+	text := withoutTags(b.get(http.StatusOK, "/messages?topic=t"))
+	shows(t, text, "key 41\n\"plain\"", "h=40", "32-bit number 42", "bytes in hex 00000000  01 02 03", "64-bit number 43",
+		"h=32-bit number 44", "Avro 45")
+}
+
 // The ids of the schemas of keys.
 const (
 	avroLong = iota + 1

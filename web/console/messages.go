@@ -128,15 +128,16 @@ func (r messageRow) Address() string {
 }
 
 // listedHeader is a header in a list, with its name and value shortened to a line.
-type listedHeader struct{ Name, Value, Format string }
+type listedHeader struct {
+	Name  string
+	Value shownText
+}
 
 // FirstHeaders returns the headers that the list shows.
 func (r messageRow) FirstHeaders() (list []listedHeader) {
 	for _, h := range r.Headers[:min(len(r.Headers), listedHeaders)] {
-		shown := payload.Header(h.Value)
 		name, _ := oneLine(h.Name)
-		value, _ := oneLine(shown.Text)
-		list = append(list, listedHeader{name, value, shown.Format})
+		list = append(list, listedHeader{name, newShownText(payload.Header(h.Value))})
 	}
 	return list
 }

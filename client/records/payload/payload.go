@@ -27,6 +27,12 @@ type Shown struct {
 	Protobuf []byte
 }
 
+// Verbatim reports whether Text is the bytes themselves, apart from the white space of JSON. Any other
+// text needs its Format beside it: the number 42 is not the text "42".
+func (s Shown) Verbatim() bool {
+	return s.Schema == "" && (s.Format == formatText || s.Format == formatJSON)
+}
+
 // Truncate limits Text to n bytes, and releases the memory of the rest.
 func (s *Shown) Truncate(n int) {
 	if len(s.Text) > n {
@@ -98,7 +104,9 @@ func Header(value []byte) Shown { return Show(Input{Bytes: value, Key: true}, ni
 const (
 	FormatNull     = "null"
 	FormatProtobuf = "Protobuf"
-	formatBytes    = "bytes"
+	formatBytes    = "bytes in hex"
+	formatJSON     = "JSON"
+	formatText     = "text"
 )
 
 // StartsLikeJSON reports whether text begins like a JSON object, array or string.
@@ -114,10 +122,10 @@ func plain(b []byte) Shown {
 	}
 	if StartsLikeJSON(b) {
 		if text, ok := indentJSON(b); ok {
-			return Shown{Format: "JSON", Text: text, JSON: true}
+			return Shown{Format: formatJSON, Text: text, JSON: true}
 		}
 	}
-	return Shown{Format: "text", Text: string(b)}
+	return Shown{Format: formatText, Text: string(b)}
 }
 
 // IsText reports whether bytes are UTF-8 that a page can show. Show changes nothing in such bytes but

@@ -70,7 +70,7 @@ func registered(in Input, schemas Schemas) (Shown, bool) {
 		s.Format = "Avro"
 		s.Text, err = found.text(payload)
 	case schema.JSON:
-		s.Format = "JSON"
+		s.Format = formatJSON
 		if s.Text, ok = indentJSON(payload); !ok || !IsText(payload) {
 			err = errors.New("the payload is not JSON")
 		}

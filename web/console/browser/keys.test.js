@@ -27,6 +27,14 @@ after(() => site.close());
 
 const list = "/messages?topic=keys&order=old";
 
+test("numbers and hex are labelled, and text is not", async () => {
+	const page = await site.visit(list);
+	const listed = (await page.locator("#messages .key").allInnerTexts()).map((text) => text.trim());
+	assert.deepEqual(listed.slice(0, 3), ["41", "32-bit number 42", "64-bit number 43"]);
+	assert.match(listed[3], /^bytes in hex 00000000 {2}01 61 62/);
+	await site.inspect(page, "keys");
+});
+
 test("each key is found when it is copied from the list", async () => {
 	const page = await site.visit(list);
 	const missed = [];
