@@ -43,7 +43,7 @@
 //
 //	server.go      start and stop
 //	pages.go       routes, layout and rendering
-//	login.go       login and logout, for listeners with SASL; way_back.go chooses the page after a login
+//	login.go       login and logout, for listeners with SASL; after_login.go chooses the page after a login
 //	sign_on.go     login through an identity provider; token_session.go refreshes its tokens
 //	gate.go        the broker's checks of logins and subjects, and its audit log
 //	schemas.go     subjects and their versions; diff.go compares two versions

@@ -183,6 +183,16 @@ func formStatus(err error) int {
 	return http.StatusUnprocessableEntity
 }
 
+// publicFields returns the names of the fields, except those for the values of settings, which may be secrets.
+func (f *form) publicFields() (names []string) {
+	for _, d := range f.fields {
+		if d.name != "value" && d.name != "config" {
+			names = append(names, d.name)
+		}
+	}
+	return names
+}
+
 // commandLine returns the command for the form's input.
 func (f *form) commandLine(in input) command.Line {
 	flags, args := f.line(in)

@@ -145,12 +145,12 @@ func (v *visit) target() command.Target {
 	return command.Target{Client: v.cluster.Client, User: v.user, Timeout: viewTimeout}
 }
 
-// audited describes the input for the audit log. It omits the values of settings, which may be secrets.
+// audited describes the input for the audit log.
 func (f *form) audited(in input) string {
 	var words []string
-	for _, d := range f.fields {
-		if d.name != "value" && d.name != "config" && in.get(d.name) != "" {
-			words = append(words, d.name+"="+strings.Join(in[d.name], ","))
+	for _, name := range f.publicFields() {
+		if in.get(name) != "" {
+			words = append(words, name+"="+strings.Join(in[name], ","))
 		}
 	}
 	return strings.Join(words, " ")

@@ -32,6 +32,7 @@ func TestInterpretedBytesAreLabelled(t *testing.T) {
 	text := withoutTags(b.get(http.StatusOK, "/messages?topic=t"))
 	shows(t, text, "key 41\n\"plain\"", "h=40", "32-bit number 42", "bytes in hex 00000000  01 02 03", "64-bit number 43",
 		"h=32-bit number 44", "Avro 45")
+	shows(t, withoutTags(b.get(http.StatusOK, messageAddress("/message", "t", 0, 2))), "32-bit number 44")
 }
 
 // The ids of the schemas of keys.

@@ -65,7 +65,7 @@ func (h *handler) askForLogin(w http.ResponseWriter, r *http.Request, err error)
 		h.fail(&visit{Request: r, w: w, handler: h}, err)
 		return
 	}
-	form := loginForm{Next: wayBack(r), Unsent: r.Method == http.MethodPost}
+	form := loginForm{Next: pageAfterLogin(r), Unsent: r.Method == http.MethodPost}
 	if f, ok := errors.AsType[*failure](err); ok {
 		if errors.Is(f, sso.ErrLoggedOut) {
 			h.sessions.End(w, r)

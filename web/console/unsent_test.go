@@ -60,6 +60,7 @@ func TestALoginLeadsBackToTheForm(t *testing.T) {
 		{"/settings/set", "kind=broker&name=1&key=ssl.key.password&value=private", "/settings/set?key=ssl.key.password&kind=broker&name=1"},
 		{"/topic/create", "topic=a%26b&partitions=3&replicas=&config=private", "/topic/create?partitions=3&topic=a%26b"},
 		{"/rule/add", "operation=read&operation=write", "/rule/add?operation=read&operation=write"},
+		{"/rule/add?host=10.0.0.1&deny=yes", "user=ann&host=", "/rule/add?user=ann"},
 		{"/group/delete", "group=" + large, "/group/delete"},
 	} {
 		login := b.read(http.StatusOK, c.path, func(at string) (*http.Response, error) {
