@@ -28,7 +28,7 @@ func (e *evaluation) judgeBackup() {
 	}
 	if b.Refused > 0 {
 		h.Problems = append(h.Problems, fmt.Sprintf("the bucket has records that %s lost, and gets no new ones: the leaders' logs name them. "+
-			"Restore the bucket, or give up those records with kserver restore claim",
+			"Restore the bucket, or give up those records with `kserver restore claim`",
 			english.Plural(b.Refused, "partition has", "partitions have")))
 	}
 	if slices.ContainsFunc(b.Unprotected.Items, func(t operations.UnprotectedTopic) bool { return !t.Chosen }) {

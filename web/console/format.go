@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"kserver/internal/lazy"
 	"kserver/internal/timespan"
 )
 
@@ -30,6 +31,7 @@ var functions = template.FuncMap{
 	"ids":      ids,
 	"ms":       func(ms float64) string { return duration(ms / 1000) },
 	"plural":   func(n int, word string) string { return english.Plural(n, word, "") },
+	"prose":    prose,
 	"random":   rand.Text,
 	"rate":     perSecond.text,
 	"sentence": sentence,
@@ -94,4 +96,12 @@ func sentence(text string) string {
 	text = strings.TrimSuffix(text, ".")
 	first, size := utf8.DecodeRuneInString(text)
 	return string(unicode.ToUpper(first)) + text[size:] + "."
+}
+
+// quotedCommand matches a command in a message. Other backticks may be part of a name, and must stay visible.
+var quotedCommand = lazy.Regexp("`(kserver [^`]+)`")
+
+// prose escapes a message, and shows the commands that it quotes in backticks as code.
+func prose(message string) template.HTML {
+	return template.HTML(quotedCommand().ReplaceAllString(template.HTMLEscapeString(message), "<code>$1</code>"))
 }

@@ -110,7 +110,7 @@ func TestEveryPageNamesALostQuorum(t *testing.T) {
 	b.await("/health", "2 of 2")
 	stop()
 	for _, path := range []string{"/health", "/topics", "/brokers"} {
-		b.await(path, "may be out of date: a majority of the voters must run", "kserver cluster recover")
+		b.await(path, "may be out of date: a majority of the voters must run", "<code>kserver cluster recover</code>")
 	}
 	shows(t, b.get(http.StatusNotFound, "/broker/settings?id=9"), "a majority of the voters must run")
 }

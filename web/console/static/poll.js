@@ -17,7 +17,8 @@ async function load(address) {
 		if (response.redirected) return "The session has ended. Reload the page to log in.";
 		const page = new DOMParser().parseFromString(await response.text(), "text/html");
 		if (response.ok) return page;
-		const problems = [...page.querySelectorAll(".problem")].map((p) => p.firstChild.textContent.trim());
+		for (const link of page.querySelectorAll(".problem a")) link.remove();
+		const problems = [...page.querySelectorAll(".problem")].map((p) => p.textContent.trim());
 		return `The refresh has failed. ${problems.join(" ") || `The status is ${response.status}.`} Trying again.`;
 	} catch {
 		return "Connection lost. Trying again.";
