@@ -68,11 +68,16 @@ func Evaluate(c *Cluster) operations.Status {
 	for _, member := range c.Controllers {
 		e.addController(member)
 	}
-	for p := range c.Partitions {
-		e.addPartition(&p)
-	}
 	for id, state := range c.States {
 		e.node(id).State = state
+	}
+	for _, n := range e.nodes {
+		if n.takesReplicas() {
+			e.takers++
+		}
+	}
+	for p := range c.Partitions {
+		e.addPartition(&p)
 	}
 	for _, id := range slices.Sorted(maps.Keys(e.nodes)) {
 		n := e.nodes[id]
@@ -95,6 +100,8 @@ type evaluation struct {
 	nodes  map[int32]*node
 	sorted []*node
 	health operations.Health
+	// takers counts the brokers to which replicas can move.
+	takers int
 	// waiting holds, by reason, the partitions without a leader that have a running replica.
 	waiting map[string]*waiters
 	// commitAlone counts the partitions with three or more replicas whose min.insync.replicas is 1.
@@ -110,6 +117,9 @@ type node struct {
 	operations.Node
 	// avoidable outages would not occur if all replicas were in sync. unavoidable ones would.
 	avoidable, unavoidable outages
+	// hasOffline and hasUnmovable say, of a broker that is down, that one of its partitions has no leader, and that one
+	// has a replica on every broker that could take it.
+	hasOffline, hasUnmovable bool
 }
 
 // outages counts the partitions that would go offline, and the others that would fall below min ISR.
@@ -171,6 +181,9 @@ func (e *evaluation) addPartition(p *Partition) {
 	if inSync < len(p.Replicas)-p.Adding {
 		e.health.UnderReplicated.Add(p.Partition)
 	}
+	if inSync < len(p.Replicas) {
+		e.noteObstacles(p, hasLeader)
+	}
 	if inSync == 0 || inSync > minISR {
 		return
 	}
@@ -216,10 +229,10 @@ func (e *evaluation) findProblems() {
 			continue // the cluster no longer depends on it
 		}
 		if n.Broker && n.AsBroker != operations.RoleUp {
-			problem("broker %d is %s%s", n.ID, n.AsBroker, nextStep(n.AsBroker, n.ID))
+			problem("broker %d is %s%s", n.ID, n.AsBroker, e.nextStep(n, n.AsBroker))
 		}
 		if n.Voter && (n.AsController == operations.RoleDown || n.AsController == operations.RoleLagging) {
-			step := nextStep(n.AsController, n.ID)
+			step := e.nextStep(n, n.AsController)
 			if n.AsController == n.AsBroker { // the broker's problem has it
 				step = ""
 			}
@@ -252,17 +265,6 @@ func (e *evaluation) findProblems() {
 		h.Unchecked = append(h.Unchecked, "the controller quorum: the cluster did not describe it")
 	}
 	h.Healthy = len(h.Problems) == 0
-}
-
-// nextStep returns the end of a sentence about a node in this status, or "" if the status passes by itself.
-func nextStep(s operations.RoleStatus, id int32) string {
-	switch s {
-	case operations.RoleDown:
-		return fmt.Sprintf(": start it, or if it is gone for good, run `kserver cluster decommission %d`", id)
-	case operations.RoleFenced, operations.RoleLagging:
-		return ": if that lasts, check its log, its disks and its network"
-	}
-	return ""
 }
 
 // leaderless reports whether the cluster is known to have no active controller.

@@ -80,7 +80,7 @@ func TestEvaluate(t *testing.T) {
 			name: "a comparison waits", cluster: cluster(3, partition("124", "", 1)), stop: "yyyy",
 			problems: "1 partition is offline; 1 partition has no running replica that is known to be complete: start broker 4, or " +
 				"accept a possible loss of records with `kserver partition elect --all --unclean`; " +
-				"1 partition is below min.insync.replicas; 1 partition is under-replicated; broker 4 is down" + ifDown(4),
+				"1 partition is below min.insync.replicas; 1 partition is under-replicated; broker 4 is down" + ifDown(4, revive),
 		},
 		{name: "a move adds a replica", cluster: cluster(4, moving(partition("4123", "123", 2), 1, 1)), stop: "yyyy"},
 		{name: "a single replica moves", cluster: cluster(3, moving(partition("21", "1", 2), 1, 1)), stop: "wyy"},
@@ -138,7 +138,7 @@ func TestEvaluate(t *testing.T) {
 		},
 		{
 			name: "replicas on an unregistered broker", cluster: cluster(3, partition("1234", "123", 1)),
-			problems: "1 partition is under-replicated; broker 4 is down" + ifDown(4), stop: "yyyy",
+			problems: "1 partition is under-replicated; broker 4 is down" + ifDown(4, addBroker), stop: "yyyy",
 		},
 		{
 			name: "a removed controller is not listed", cluster: cluster(3), stop: "yyy",
@@ -241,6 +241,12 @@ func TestConfirm(t *testing.T) {
 // ifBehind and ifDown are the next steps that end the problem of a node.
 const ifBehind = ": if that lasts, check its log, its disks and its network"
 
-func ifDown(id int) string {
-	return fmt.Sprintf(": start it, or if it is gone for good, run `kserver cluster decommission %d`", id)
+func ifDown(id int, first ...string) string {
+	return fmt.Sprintf(": start it, or if it is gone for good, %srun `kserver cluster decommission %d`", strings.Join(first, ""), id)
 }
+
+// revive and addBroker are steps that come before a decommission.
+const (
+	revive    = "elect leaders for its offline partitions or delete their topics, and then "
+	addBroker = "add a broker to take its replicas, and then "
+)

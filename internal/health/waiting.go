@@ -51,9 +51,9 @@ func (e *evaluation) judgeWaits() {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("%s three or more replicas, but min.insync.replicas=1. If their brokers fail one after "+
 			"another, they stay offline until the last one is back: set it to 2", english.Plural(e.commitAlone, "partition has", "partitions have")))
 	}
-	if brokers := len(e.Brokers); e.singleReplica > 0 && brokers > 1 {
+	if step := e.moreReplicas(); e.singleReplica > 0 && step != "" {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("%s a single replica, which is offline while its broker is down, and lost with its disk: "+
-			"run `kserver topic alter --all --replicas %d`", english.Plural(e.singleReplica, "partition has", "partitions have"), min(brokers, 3)))
+			"%s", english.Plural(e.singleReplica, "partition has", "partitions have"), step))
 	}
 }
 
