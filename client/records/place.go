@@ -3,6 +3,7 @@ package records
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"maps"
 	"math"
 	"slices"
 )
@@ -10,20 +11,19 @@ import (
 var errPlace = &QueryError{"the URL has no valid position to continue from; start the search again"}
 
 // place is an offset in each partition of a topic.
-type place map[int32]int64
+type place struct {
+	// topic is the topic's id. The offsets mean nothing in a later topic with the same name.
+	topic   [16]byte
+	offsets map[int32]int64
+}
 
 // String encodes a place in URL-safe characters.
 func (p place) String() string {
-	partitions := make([]int32, 0, len(p))
-	for partition := range p {
-		partitions = append(partitions, partition)
-	}
-	slices.Sort(partitions)
-	var packed []byte
+	packed := p.topic[:]
 	last := int32(-1)
-	for _, partition := range partitions {
+	for _, partition := range slices.Sorted(maps.Keys(p.offsets)) {
 		packed = binary.AppendUvarint(packed, uint64(partition-last-1))
-		packed = binary.AppendUvarint(packed, uint64(p[partition]))
+		packed = binary.AppendUvarint(packed, uint64(p.offsets[partition]))
 		last = partition
 	}
 	return base64.RawURLEncoding.EncodeToString(packed)
@@ -32,10 +32,11 @@ func (p place) String() string {
 // parsePlace decodes the result of String.
 func parsePlace(text string) (place, error) {
 	packed, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || len(packed) == 0 {
-		return nil, errPlace
+	p := place{offsets: make(map[int32]int64)}
+	if err != nil || len(packed) <= len(p.topic) {
+		return place{}, errPlace
 	}
-	p := make(place)
+	packed = packed[copy(p.topic[:], packed):]
 	next := func() uint64 {
 		v, n := binary.Uvarint(packed)
 		if n <= 0 || v > math.MaxInt64 {
@@ -49,13 +50,13 @@ func parsePlace(text string) (place, error) {
 		gap := next()
 		offset := next()
 		if err != nil || gap > math.MaxInt32 {
-			return nil, errPlace
+			return place{}, errPlace
 		}
 		partition += int64(gap) + 1
 		if partition > math.MaxInt32 {
-			return nil, errPlace
+			return place{}, errPlace
 		}
-		p[int32(partition)] = int64(offset)
+		p.offsets[int32(partition)] = int64(offset)
 	}
 	return p, nil
 }

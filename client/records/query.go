@@ -81,6 +81,9 @@ type Result struct {
 	// Begin and Next are the places where the search began and ended. Pass Next as Query.At to
 	// continue.
 	Begin, Next string
+	// Recreated reports that Query.At was a place in a topic that has since been deleted and created again. The search has
+	// then begun at the new topic's start, or at its end for a backward search.
+	Recreated bool
 	// Leaderless lists the partitions that have no leader.
 	Leaderless []int32
 }

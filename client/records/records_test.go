@@ -10,16 +10,20 @@ import (
 )
 
 func TestPlace(t *testing.T) {
-	for _, p := range []place{{0: 0}, {0: 5, 1: 1 << 40, 7: 3}, {1<<31 - 1: 1<<63 - 1}} {
+	for _, offsets := range []map[int32]int64{{0: 0}, {0: 5, 1: 1 << 40, 7: 3}, {1<<31 - 1: 1<<63 - 1}} {
+		p := place{[16]byte{0: 1, 15: 255}, offsets}
 		got, err := parsePlace(p.String())
-		if err != nil || !maps.Equal(got, p) {
+		if err != nil || got.topic != p.topic || !maps.Equal(got.offsets, offsets) {
 			t.Errorf("%v became %v (%v) by %q", p, got, err, p.String())
 		}
 		if strings.Trim(p.String(), "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
 			t.Errorf("%q does not fit into an address", p.String())
 		}
 	}
-	for _, text := range []string{"", "!", "AA=", "gA", "AA", "____________________", "_____w8A"} {
+	const valid = "AAAAAAAAAAAAAAAAAAAAAAAA" // a topic id and one offset
+	for _, text := range []string{
+		"", "!", "AAA", valid[:22], valid + "AA=", valid + "gA", valid + "AA", valid + "____________________", valid + "_____w8A",
+	} {
 		if got, err := parsePlace(text); err == nil {
 			t.Errorf("%q is %v", text, got)
 		}

@@ -38,7 +38,7 @@ const (
 // ready to use, and is safe for concurrent use.
 type Schemas struct {
 	mu       sync.Mutex
-	next     place // how far the topic was read
+	next     map[int32]int64 // how far the topic was read
 	looked   time.Time
 	bytes    int
 	versions map[schemaVersion]*catalog.Version
@@ -141,7 +141,7 @@ func (l *lookup) read() error {
 		return err
 	}
 	if l.next == nil {
-		l.next, l.versions, l.byUse = make(place), make(map[schemaVersion]*catalog.Version), make(map[use]*catalog.Version)
+		l.next, l.versions, l.byUse = make(map[int32]int64), make(map[schemaVersion]*catalog.Version), make(map[use]*catalog.Version)
 		l.byGUID, l.byFingerprint = make(map[string]*catalog.Version), make(map[[8]byte]*catalog.Version)
 		l.parsed = make(map[*catalog.Version]*payload.Schema)
 	}

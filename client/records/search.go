@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -66,6 +67,7 @@ func Search(ctx context.Context, cl *kgo.Client, q Query) (Result, error) {
 type search struct {
 	topic   *topic
 	cursors []*cursor
+	resumed map[int32]int64 // the offsets of Query.At
 	want    *matcher
 	limit   int
 	back    bool
@@ -95,7 +97,11 @@ func begin(ctx context.Context, cl *kgo.Client, q Query) (*search, error) {
 			return nil, &QueryError{fmt.Sprintf("the topic has no partition %d, only 0 to %d", partition, len(t.detail.Partitions)-1)}
 		}
 	}
-	places, err := locate(ctx, cl, q)
+	at, recreated, err := t.resume(q)
+	if err != nil {
+		return nil, err
+	}
+	places, err := locate(ctx, cl, q, at)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +114,7 @@ func begin(ctx context.Context, cl *kgo.Client, q Query) (*search, error) {
 	t.pieceBytes = int32(min(max(firstBytes/max(len(places), 1), minPiece), pieceBytes))
 	s := &search{
 		topic: t, want: want, limit: min(max(q.Limit, 1), maxLimit), back: q.Back,
-		began: time.Now(), budget: budget{q.Most, searchBytes, q.Time},
+		began: time.Now(), budget: budget{q.Most, searchBytes, q.Time}, resumed: at, result: Result{Recreated: recreated},
 	}
 	for _, p := range places {
 		c := &cursor{
@@ -127,8 +133,23 @@ func begin(ctx context.Context, cl *kgo.Client, q Query) (*search, error) {
 	return s, nil
 }
 
-// locate finds where the search begins in each partition.
-func locate(ctx context.Context, cl *kgo.Client, q Query) ([]client.Place, error) {
+// resume returns the offsets of q.At. There are none without it, or if it is a place in an earlier topic with this name.
+func (t *topic) resume(q Query) (at map[int32]int64, recreated bool, _ error) {
+	if q.At == "" {
+		return nil, false, nil
+	}
+	p, err := parsePlace(q.At)
+	if err != nil {
+		return nil, false, err
+	}
+	if p.topic != t.detail.ID {
+		return nil, true, nil
+	}
+	return p.offsets, false, nil
+}
+
+// locate finds where the search begins in each partition. at is the result of resume.
+func locate(ctx context.Context, cl *kgo.Client, q Query, at map[int32]int64) ([]client.Place, error) {
 	find := func(from string) ([]client.Place, error) {
 		p, err := startOf(from, q.Back)
 		if err != nil {
@@ -146,12 +167,8 @@ func locate(ctx context.Context, cl *kgo.Client, q Query) ([]client.Place, error
 	if err == nil && !isOffset {
 		return find("@" + from)
 	}
-	if err != nil || q.At == "" {
+	if err != nil || at == nil {
 		return places, err
-	}
-	at, err := parsePlace(q.At)
-	if err != nil {
-		return nil, err
 	}
 	for i, p := range places {
 		offset, known := at[p.Partition]
@@ -186,9 +203,10 @@ func startOf(from string, back bool) (client.Position, error) {
 
 // place returns the current position of the search, encoded as text.
 func (s *search) place() string {
-	p := make(place, len(s.cursors))
+	p := place{s.topic.detail.ID, make(map[int32]int64, len(s.cursors))}
+	maps.Copy(p.offsets, s.resumed) // a partition without a leader has no cursor, and keeps its offset
 	for _, c := range s.cursors {
-		p[c.partition] = c.place
+		p.offsets[c.partition] = c.place
 	}
 	return p.String()
 }

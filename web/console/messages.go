@@ -82,12 +82,20 @@ func (s messageSearch) Summary() string {
 	return found + "."
 }
 
-// Warning describes what could not be searched, or returns "".
+// Unavailable describes the partitions that cannot be searched for now, or returns "".
+func (s messageSearch) Unavailable() string {
+	if len(s.Leaderless) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s without a leader could not be read; the first is partition %d.",
+		english.Plural(len(s.Leaderless), "partition", ""), s.Leaderless[0])
+}
+
+// Warning describes what the search has left out for good, or returns "".
 func (s messageSearch) Warning() string {
 	var out []string
-	if n := len(s.Leaderless); n > 0 {
-		out = append(out, fmt.Sprintf("%s without a leader cannot be read now; the first is partition %d.",
-			english.Plural(n, "partition", ""), s.Leaderless[0]))
+	if s.Recreated {
+		out = append(out, "The topic was deleted and created again, so the list has started over.")
 	}
 	if s.Skipped > 0 {
 		out = append(out, fmt.Sprintf("%s skipped: corrupt, or too large once decompressed.",
@@ -200,11 +208,15 @@ func showMessages(v *visit) (any, error) {
 		s.Result, err = records.Search(v.ctx, v.cluster.Client, q)
 	}
 	if err != nil {
-		if wrong, ok := errors.AsType[*records.QueryError](err); ok {
-			s.Problem = wrong.Error() // show the form again, so that the user can correct it
-			return s, nil
+		wrong, ok := errors.AsType[*records.QueryError](err)
+		switch {
+		case !ok:
+			return nil, readError(s.Topic, err)
+		case v.Header.Get(liveHeader) != "": // a topic that was created again may lack the partition
+			return nil, problem(http.StatusBadRequest, "%s", sentence(wrong.Error()))
 		}
-		return nil, readError(s.Topic, err)
+		s.Problem = wrong.Error() // show the form again, so that the user can correct it
+		return s, nil
 	}
 	for _, r := range s.Records {
 		key, value := r.Show(s.Topic, q.Schemas)
@@ -220,7 +232,7 @@ func showMessages(v *visit) (any, error) {
 	}
 	if most := messageLimits[len(messageLimits)-1]; s.OldestFirst() && s.Whole {
 		s.Live = s.with("at", s.Next, "limit", most)
-	} else if !s.OldestFirst() && q.From == "" && q.At == "" {
+	} else if !s.OldestFirst() && (s.Recreated || q.From+q.At == "") {
 		s.Live = s.with("order", "old", "at", s.Begin, "limit", most)
 	}
 	return s, nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/internal/testkit"
 	"kserver/schema/avro"
 )
 
@@ -172,4 +173,50 @@ func TestHeadersAreListedAndSentAgain(t *testing.T) {
 			t.Errorf("sent %s, want %s", got, want)
 		}
 	}
+}
+
+// A position is one in a topic, and means nothing in a later topic with the same name.
+func TestLinksOfADeletedTopicStartOver(t *testing.T) {
+	b := open(t, "num.partitions", "1")
+	fill := func(value string, n int) {
+		for i := range n {
+			b.produce(&kgo.Record{Topic: "t", Value: fmt.Append(nil, value, "-", i, ".")})
+		}
+	}
+	fill("deleted", 2)
+	page := b.get(http.StatusOK, "/messages?topic=t&order=old")
+	newer, older := follow(t, page, "Look for newer messages"), follow(t, page, "Older than these")
+	b.kserver("topic delete t")
+	b.kserver("topic create t")
+	fill("new", 3)
+	testkit.Slow.WaitFor(t, "the console's metadata has the new topic", func() bool {
+		resp, err := b.client.Head(b.console.URLs()[0] + "/messages?topic=t")
+		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+	})
+	for _, link := range []string{newer, older} {
+		shows(t, b.get(http.StatusOK, link), "3 messages", "new-0.", "new-2.", "deleted and created again")
+	}
+	next := follow(t, b.get(http.StatusOK, newer), "Look for newer messages")
+	lacks(t, b.get(http.StatusOK, next), "new-0.", "deleted and created again")
+}
+
+// A list that follows a topic would otherwise repeat the whole partition once it is back.
+func TestAnOfflinePartitionKeepsItsPosition(t *testing.T) {
+	b, dir := openGrowing(t), t.TempDir()
+	stop := b.add("2", dir)
+	b.await("/health", "2 of 2")
+	b.kserver("topic create t --partitions=2 --replicas=1")
+	for _, key := range strings.Fields("a b c d e f g h") { // these reach both partitions
+		b.produce(&kgo.Record{Topic: "t", Key: []byte(key)})
+	}
+	const more, offline = "Look for newer messages", "1 partition without a leader"
+	before := b.await("/messages?topic=t&order=old", "8 messages", ">0 : 0<", ">1 : 0<")
+	stop()
+	b.await("/health", "1 partition is offline")
+	during := b.await(follow(t, before, more), offline)
+	b.add("2", dir)
+	b.await("/health", "The cluster is healthy.")
+	after := b.get(http.StatusOK, follow(t, during, more))
+	shows(t, after, "No messages found.")
+	lacks(t, after, offline)
 }

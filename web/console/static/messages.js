@@ -8,6 +8,7 @@ let next = list.dataset.live;
 /** @param {Document} page */
 function show(page) {
 	next = page.getElementById("more").getAttribute("href");
+	if (page.querySelector("[data-recreated]")) list.replaceChildren();
 	for (const message of page.querySelectorAll("#messages > li")) {
 		if (list.dataset.order === "old") list.append(message);
 		else list.prepend(message);
@@ -19,6 +20,7 @@ function show(page) {
 	const behind = page.getElementById("messages").dataset.live ? "" : " Messages arrive faster than the list follows: newer ones exist.";
 	const text = `${count.toLocaleString("en")} ${count === 1 ? "message is" : "messages are"} listed.${behind}`;
 	if (summary.textContent !== text) summary.textContent = text;
+	document.getElementById("unavailable").replaceWith(page.getElementById("unavailable"));
 	const warning = page.getElementById("warning");
 	if (warning.textContent) document.getElementById("warning").replaceWith(warning);
 }
