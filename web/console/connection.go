@@ -44,21 +44,21 @@ type connection struct {
 	bulk    *kgo.Client
 	bulkLag *lag.Tracker
 
-	metadata     web.Cache[*metadata]
-	status       web.Cache[status]
-	outage       web.Cache[string]
-	links        web.Cache[[]operations.LinkStatus]
-	histories    web.Cache[histories]
-	storage      web.Cache[*storage]
-	groups       web.Cache[[]groupLine]
-	consumption  web.Cache[consumption]
-	volumes      web.Cache[map[string]volume]
-	slowness     web.Cache[slowness]
-	traffic      web.Cache[traffic[string]]
-	transactions web.Cache[[]transactionRow] // the open ones
-	rates        rateMeter
-	partitions   atomic.Int64 // partition count in the latest metadata
-	schemas      records.Schemas
+	metadata    web.Cache[*metadata]
+	status      web.Cache[status]
+	outage      web.Cache[string]
+	links       web.Cache[[]operations.LinkStatus]
+	histories   web.Cache[histories]
+	storage     web.Cache[*storage]
+	groups      web.Cache[[]groupLine]
+	consumption web.Cache[consumption]
+	volumes     web.Cache[map[string]volume]
+	slowness    web.Cache[slowness]
+	traffic     web.Cache[traffic[string]]
+	blockers    web.Cache[[]blocker]
+	rates       rateMeter
+	partitions  atomic.Int64 // partition count in the latest metadata
+	schemas     records.Schemas
 }
 
 func newConnection(opts ...kgo.Opt) (*connection, error) {
@@ -131,5 +131,5 @@ func (c *connection) invalidate() {
 	c.groups.Invalidate()
 	c.consumption.Invalidate()
 	c.volumes.Invalidate()
-	c.transactions.Invalidate()
+	c.blockers.Invalidate()
 }

@@ -18,7 +18,8 @@
 //
 // Names of topics, groups and users are untrusted text. Put them in the query of a URL, as in
 // /topic?name={{.Name}}: html/template escapes them there, and names such as "." or "a/b" stay
-// intact. Never use template.HTML or similar types for untrusted text.
+// intact. Never use template.HTML or similar types for untrusted text. Show a message that may quote a
+// command with {{prose .}}.
 //
 // # Add a change
 //
@@ -58,6 +59,7 @@
 //	status.go      the cluster's status, which health.go, moves.go and brokers.go show
 //	links.go       cluster links and their mirrors
 //	issues.go      the problems and warnings of the overview
+//	blockers.go    the open transactions that block groups
 //	volume.go      record counts and rates of topics
 //	consumption.go the lag of all groups, by group and by topic
 //	top.go         the load by user, client, topic, partition and broker; traffic.go has the rates of other tables

@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -37,7 +36,7 @@ type groupPage struct {
 	UncommittedRecords int64
 	Offsets            list[offsetRow]
 	History            *plot // nil if this broker has no history of the group
-	Blockers           []transactionRow
+	Blockers           []blocker
 }
 
 // offsetRow is a group's position in one partition.
@@ -119,31 +118,6 @@ func showGroup(v *visit) (any, error) {
 	page.History = v.handler.lagHistory.plot(name)
 	page.Blockers = v.blockers(rows)
 	return page, nil
-}
-
-// blockingAfter is the age from which an open transaction is shown as the cause of a group's lag. Most end within a second.
-const blockingAfter = 5 * time.Second
-
-// blockers returns the old open transactions in a group's partitions, as far as the user may see them.
-func (v *visit) blockers(rows []offsetRow) (found []transactionRow) {
-	c := v.cluster
-	open, err := c.transactions.Get(v.ctx, c.scaled(metadataAge), c.bulkWait(), func(ctx context.Context) ([]transactionRow, error) {
-		return queryCluster[transactionRow](ctx, v.handler.commands, c, "transaction list --state=Ongoing")
-	})
-	if err != nil {
-		v.handler.logger.Debug("console cannot list the open transactions", "err", err)
-	}
-	consumed := make(map[lag.TopicPartition]bool, len(rows))
-	for _, row := range rows {
-		consumed[row.TopicPartition] = true
-	}
-	for _, t := range open {
-		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p lag.TopicPartition) bool { return !consumed[p] })
-		if len(t.Partitions) > 0 && t.Age() >= blockingAfter {
-			found = append(found, t)
-		}
-	}
-	return found
 }
 
 // uncommitted returns the partitions of a group's topics that have no lag. Their Start and

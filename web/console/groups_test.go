@@ -112,6 +112,7 @@ func TestDeniedAssignment(t *testing.T) {
 }
 
 func TestAnOpenTransactionIsShownWhereItBlocks(t *testing.T) {
+	t.Parallel() // it waits for stuckAfter
 	b := open(t)
 	b.kserver("topic create t other --partitions=1")
 	b.kserver("group reset-offsets blocked --topic=t --to-earliest --execute")
@@ -121,6 +122,9 @@ func TestAnOpenTransactionIsShownWhereItBlocks(t *testing.T) {
 	shows(t, b.get(http.StatusOK, "/transactions"), "Open for", "</td><td>"+partition)
 	b.await("/group?name=blocked", `<a href="/transactions?q=pay">pay</a> has been open for`, " in "+partition)
 	lacks(t, b.get(http.StatusOK, "/group?name=free"), "has been open")
+	overview := b.await("/", `Transaction &#34;pay&#34; has been open for`, `blocks the group &#34;blocked&#34;`,
+		`href="/transactions?q=pay"`)
+	lacks(t, overview, "No problems found", "&#34;free&#34;")
 }
 
 // The consumer commits the same offset again and again.

@@ -15,9 +15,11 @@ type overview struct {
 	Size       int64 // of all replicas, -1 if unknown
 	Groups     int   // -1 if unknown
 	LagKnown   bool
-	LinkCount  int
-	Problems   []issue
-	Slowness   slowness
+	// BlockersErr is the reason why the open transactions are unknown, or nil.
+	BlockersErr error
+	LinkCount   int
+	Problems    []issue
+	Slowness    slowness
 	// Lagging lists the groups with the highest lag.
 	Lagging []groupRow
 
@@ -41,6 +43,8 @@ func showOverview(v *visit) (any, error) {
 		lagKnown          bool
 		links             int
 		slow              slowness
+		blockers          []blocker
+		noBlockers        error
 		requests          sync.WaitGroup
 	)
 	requests.Go(func() { disks, noDisks = v.cluster.Storage(v.ctx) })
@@ -48,6 +52,7 @@ func showOverview(v *visit) (any, error) {
 	requests.Go(func() { metrics = v.clusterPlots(m) })
 	requests.Go(func() { links = len(v.knownLinks(m)) })
 	requests.Go(func() { slow = v.cluster.Slowness(v.ctx, m, s) })
+	requests.Go(func() { blockers, noBlockers = v.cluster.Blockers(v.ctx) })
 	requests.Wait()
 	if _, s, err = v.status(); err != nil { // a silent broker may have delayed the requests
 		return nil, err
@@ -70,6 +75,13 @@ func showOverview(v *visit) (any, error) {
 			}
 		}
 	}
-	o.Problems, o.Slowness, o.LinkCount = append(v.issues(s, disks, groups), slow.Issues...), slow, links
+	var blocked []issue
+	if len(blockers) > 0 && lagKnown {
+		var consumed consumption
+		consumed, noBlockers = v.consumption(m)
+		blocked = blockerIssues(blockers, consumed)
+	}
+	o.Problems = slices.Concat(v.issues(s, disks, groups), blocked, slow.Issues)
+	o.Slowness, o.LinkCount, o.BlockersErr = slow, links, noBlockers
 	return o, nil
 }
