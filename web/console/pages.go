@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"embed"
+	"fmt"
 	"html/template"
 	"io/fs"
 	"log/slog"
@@ -198,6 +199,7 @@ type visit struct {
 
 	section    string
 	live       bool
+	download   bool        // the response is a file, unless it is an error
 	submission *submission // nil for GET
 }
 
@@ -239,8 +241,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, section string, 
 // pageHandler returns a function that runs a page's view and renders its template.
 func (h *handler) pageHandler(p page) func(v *visit) error {
 	return func(v *visit) error {
+		v.download = p.template == ""
 		data, err := p.show(v)
-		if err != nil || p.template == "" {
+		if err != nil || v.download {
 			return err
 		}
 		return h.render(v, http.StatusOK, p.template, data)
@@ -276,7 +279,9 @@ type layout struct {
 	Here     string // path and query
 	User     string
 	Notice   string
+	Node     string // the node that serves the console, or "" if the visitor may not know it
 	Live     bool
+	Failed   bool // the page shows an error that may pass, and static/live.js loads it again then
 	Outage   string
 	Data     any
 }
@@ -292,6 +297,10 @@ func (h *handler) render(v *visit, status int, name string, data any) error {
 		l.Outage = v.outage(v.cluster.bulkWait())
 	} else if status != http.StatusOK {
 		l.Outage = v.outage(confirmTimeout)
+		l.Failed = v.repeatable() && (v.mayPass(status) || l.Outage != "")
+	}
+	if h.node != nil && v.cluster != nil {
+		l.Node = fmt.Sprint("node ", h.node.History().Broker)
 	}
 	if err := h.templates[name].ExecuteTemplate(&out, "layout", l); err != nil {
 		return err
@@ -302,6 +311,15 @@ func (h *handler) render(v *visit, status int, name string, data any) error {
 		h.logger.Debug("console cannot send a page", "err", err)
 	}
 	return nil
+}
+
+// repeatable reports whether the browser may send the request again without being asked.
+func (v *visit) repeatable() bool { return v.Method == http.MethodGet && !v.download }
+
+// mayPass reports whether an error with this status can end while the request stays the same. What the cluster does not have
+// may be on a broker that is down.
+func (v *visit) mayPass(status int) bool {
+	return status >= http.StatusInternalServerError || (status == http.StatusNotFound && v.cluster != nil)
 }
 
 // offered removes the links to schemas if there is no registry.

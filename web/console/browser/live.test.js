@@ -11,7 +11,7 @@ let site;
 
 before(async () => {
 	// No outgoing connection has this address, so the console's port stays free while the broker is down.
-	site = await open({ "console.listeners": "http://127.0.0.77:0" });
+	site = await open({ "console.listeners": "http://127.0.0.77:0", "node.id": "7" });
 	await site.kserver("topic", "create", "orders", "empty", "--partitions", "1");
 	await site.kserver("produce", "orders", "--value", "first");
 	await site.kserver("consume", "orders", "--group", "billing", "--from", "start", "-n", "1");
@@ -56,6 +56,23 @@ test("the summary counts the messages that have arrived", async () => {
 	await page.close();
 });
 
+test("a list follows a topic that is deleted and created again", async () => {
+	await site.kserver("topic", "create", "again", "--partitions", "1");
+	await site.kserver("produce", "again", "--value", "of the first topic");
+	const page = await site.visit("/messages?topic=again");
+	await page.getByRole("button", { name: "Show new messages" }).click();
+	await site.kserver("topic", "delete", "again");
+	await page.getByRole("alert").getByText("It may have been deleted").waitFor();
+	await page.getByRole("button", { name: "Stop" }).click(); // so that both messages are there at the next look
+	await site.kserver("topic", "create", "again", "--partitions", "1");
+	for (const value of ["one", "two"]) await site.kserver("produce", "again", "--value", value);
+	await page.getByRole("button", { name: "Show new messages" }).click();
+	await page.getByText("two", { exact: true }).waitFor();
+	assert.deepEqual(await page.locator("#messages .value").allInnerTexts(), ["two", "one"]);
+	await page.getByText("deleted and created again").waitFor();
+	await page.close();
+});
+
 test("a page says that its refresh is stopped", async () => {
 	const page = await site.visit("/health");
 	await page.getByRole("button", { name: "Stop auto-refresh" }).click();
@@ -70,7 +87,10 @@ test("pages say that the connection is lost, and resume", async () => {
 	await messages.getByRole("button", { name: "Show new messages" }).click();
 	const restart = await site.kill();
 	try {
-		for (const page of [health, messages]) await page.getByText(/Connection lost.* This page is \d+ (s|min) old/).waitFor();
+		for (const page of [health, messages]) {
+			await page.getByText(/Connection lost.* This page is \d+ (s|min) old/).waitFor();
+			assert.match(await page.getByRole("alert").innerText(), /console of node 7 at 127\.0\.0\.77:\d+\..* tunnel.* another node/);
+		}
 		await site.inspect(health, "health-lost");
 	} finally {
 		await restart();

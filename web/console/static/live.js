@@ -1,5 +1,6 @@
 // @ts-check
-// Keeps a live page current. It changes only what differs, so the focus, typed text, scroll positions and expanded details stay.
+// Keeps a live page current, and lets an error page recover.
+// It changes only what differs, so the focus, typed text, scroll positions and expanded details stay.
 import { poll } from "./poll.js";
 
 /**
@@ -39,18 +40,35 @@ function update(shown, next) {
 	});
 }
 
-const content = document.querySelector("#content[data-live]");
-if (content) {
+const content = document.getElementById("content");
+
+/** @param {Document} page */
+function refresh(page) {
+	const focused = /** @type {HTMLElement} */ (document.activeElement);
+	update(content, page.getElementById("content"));
+	if (document.activeElement !== focused) focused.focus({ preventScroll: true }); // it was moved
+}
+
+let edited = false;
+content.addEventListener("input", () => (edited = true));
+
+/**
+ * Loads an error page again once its error has passed, so that it gets its title, tabs and scripts.
+ * @param {Document} page
+ */
+function recover(page) {
+	if (edited) return; // submitting the form shows the current state
+	if (page.querySelector("[data-failed]")) refresh(page);
+	else location.reload();
+}
+
+const failed = content.hasAttribute("data-failed");
+if (failed || content.hasAttribute("data-live")) {
 	const button = document.createElement("button");
 	button.className = "live";
 	content.after(button);
 	poll({
 		button, labels: { start: "Start auto-refresh", stop: "Stop auto-refresh" }, interval: 5000, running: true,
-		address: () => location.href,
-		show: (page) => {
-			const focused = /** @type {HTMLElement} */ (document.activeElement);
-			update(content, page.getElementById("content"));
-			if (document.activeElement !== focused) focused.focus({ preventScroll: true }); // it was moved
-		},
+		showsErrors: failed, address: () => location.href, show: failed ? recover : refresh,
 	});
 }

@@ -7,21 +7,27 @@ const timeout = 20_000;
 /** Data is old if its refresh is late by this many ms. */
 const grace = 10_000;
 
+const node = document.body.dataset.node;
+const thisConsole = `the console${node ? ` of ${node}` : ""} at ${location.host}`;
+const remedy = "Check that the node runs, and your tunnel or proxy if you use one, or open the console of another node.";
+
 /**
  * @param {string} address
+ * @param {boolean} showsErrors
  * @returns {Promise<Document | string>} the page, or why there is none
  */
-async function load(address) {
+async function load(address, showsErrors) {
 	try {
 		const response = await fetch(address, { headers: { "Kserver-Live": "yes" }, signal: AbortSignal.timeout(timeout) });
 		if (response.redirected) return "The session has ended. Reload the page to log in.";
 		const page = new DOMParser().parseFromString(await response.text(), "text/html");
-		if (response.ok) return page;
+		if (!page.getElementById("content")) return `Status ${response.status} from ${thisConsole}. ${remedy} Trying again.`;
+		if (response.ok || showsErrors) return page;
 		for (const link of page.querySelectorAll(".problem a")) link.remove();
 		const problems = [...page.querySelectorAll(".problem")].map((p) => p.textContent.trim());
-		return `The refresh has failed. ${problems.join(" ") || `The status is ${response.status}.`} Trying again.`;
+		return `The refresh has failed. ${problems.join(" ")} Trying again.`;
 	} catch {
-		return "Connection lost. Trying again.";
+		return `Connection lost to ${thisConsole}. ${remedy} Trying again.`;
 	}
 }
 
@@ -32,10 +38,11 @@ async function load(address) {
  * @param {{start: string, stop: string}} options.labels of the button
  * @param {number} options.interval in ms
  * @param {boolean} options.running at first
+ * @param {boolean} [options.showsErrors] passes the console's error pages to show, instead of reporting them in the banner
  * @param {() => string} options.address
  * @param {(page: Document) => void} options.show
  */
-export function poll({ button, labels, interval, running, address, show }) {
+export function poll({ button, labels, interval, running, showsErrors = false, address, show }) {
 	const banner = document.createElement("p"), reason = document.createElement("strong"), age = document.createElement("span");
 	banner.className = "problem stale";
 	reason.role = "alert"; // without the age, which a screen reader would repeat
@@ -44,7 +51,7 @@ export function poll({ button, labels, interval, running, address, show }) {
 	let loadedAt = Date.now(), askedAt = loadedAt, waiting = false, failure = "";
 	const report = () => {
 		const elapsed = Date.now() - loadedAt, seconds = Math.round(elapsed / 1000);
-		const late = elapsed > interval + grace ? "Waiting for the console." : "";
+		const late = elapsed > interval + grace ? `Waiting for ${thisConsole}.` : "";
 		const text = running ? failure || late : "Auto-refresh is stopped.";
 		if (!text) return banner.remove();
 		if (reason.textContent !== text) reason.textContent = text;
@@ -55,7 +62,7 @@ export function poll({ button, labels, interval, running, address, show }) {
 		report();
 		if (!running || waiting || document.hidden || Date.now() - askedAt < interval) return;
 		waiting = true;
-		const page = await load(address());
+		const page = await load(address(), showsErrors);
 		waiting = false;
 		askedAt = Date.now();
 		if (!running) return;
