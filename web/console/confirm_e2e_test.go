@@ -211,3 +211,10 @@ func TestAChangeThatTimesOutMayBeMade(t *testing.T) {
 		t.Errorf("committed %q\n%s", got, page)
 	}
 }
+
+func TestAPreviewDuringAnOutageRecovers(t *testing.T) {
+	t.Parallel()
+	b := openDeaf(t, kmsg.ListGroups)
+	shows(t, b.get(http.StatusGatewayTimeout, "/group/delete?group=g"), "data-failed")
+	lacks(t, open(t).get(http.StatusUnprocessableEntity, "/group/delete?group=g"), "data-failed")
+}

@@ -80,7 +80,8 @@ func TestNamesKeepTheirSpaces(t *testing.T) {
 // A browser drops line breaks from a field, and shows the first option instead of one that is missing.
 func TestAFormSaysWhatItCannotHold(t *testing.T) {
 	b := openWithACLs(t)
-	shows(t, b.get(http.StatusUnprocessableEntity, resetPath+"?group=a%0Ab"), `name="group" value=""`, "which a form would change")
+	shows(t, b.get(http.StatusUnprocessableEntity, resetPath+"?group=a%0Ab"), `name="group" value=""`, "which a form would change",
+		"<code>kserver group reset-offsets</code>")
 	shows(t, b.get(http.StatusUnprocessableEntity, "/settings/set?kind=broker&name=1&key=k&value=a%0Ab"), `id="value-problem"`)
 	form := b.post(http.StatusOK, "/rule/remove", url.Values{"step": {"edit"}, "user": {"ann"}, "kind": {"user"}, "operation": {"create_tokens"}})
 	shows(t, form, `<option value="user" selected>`, `value="create_tokens" checked>`)

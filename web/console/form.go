@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -148,7 +147,7 @@ func (f *form) renderForm(v *visit, in input, inputErr error) error {
 	status := http.StatusOK
 	if inputErr != nil {
 		blamed, message = f.blame(inputErr)
-		status, page.Warnings = formStatus(inputErr), f.spaceWarnings(in)
+		status, page.Warnings = formStatus(inputErr, http.StatusUnprocessableEntity), f.spaceWarnings(in)
 	}
 	if blamed == "" {
 		page.Problem = message
@@ -173,14 +172,6 @@ func (f *form) renderForm(v *visit, in input, inputErr error) error {
 		}
 	}
 	return v.handler.render(v, status, "form", page)
-}
-
-// formStatus returns the status of a form that is shown again with an error.
-func formStatus(err error) int {
-	if errors.Is(err, errUnconfirmed) {
-		return http.StatusGatewayTimeout
-	}
-	return http.StatusUnprocessableEntity
 }
 
 // publicFields returns the names of the fields, except those for the values of settings, which may be secrets.

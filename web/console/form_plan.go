@@ -2,8 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -98,7 +96,7 @@ func (f *form) preview(v *visit, in input, outdated bool) error {
 	page, status := f.newPlanPage(v, in, plan), http.StatusOK
 	switch {
 	case err != nil:
-		page.Problem, status = f.reword(errorMessage(err)), http.StatusConflict
+		page.Problem, status = f.reword(errorMessage(err)), formStatus(err, http.StatusConflict)
 	case outdated:
 		page.Outdated, status = true, http.StatusUnprocessableEntity
 	}
@@ -133,11 +131,6 @@ func (f *form) confirm(v *visit, in input) error {
 		notice = strings.TrimSpace(notice + " " + part.Outcome)
 	}
 	return v.done(f.next(in), notice)
-}
-
-// unanswered reports whether a command has failed for lack of a response.
-func unanswered(err error) bool {
-	return client.ExitCode(err) == client.ExitUnreachable || errors.Is(err, context.DeadlineExceeded) || unreachable(err)
 }
 
 // target is the cluster for the commands of forms.

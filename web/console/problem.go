@@ -108,3 +108,19 @@ func unreachable(err error) bool {
 	_, network := errors.AsType[*net.OpError](err)
 	return network || errors.Is(err, io.EOF) || kgo.IsRetryableBrokerErr(err)
 }
+
+// unanswered reports whether a command has failed for lack of a response.
+func unanswered(err error) bool {
+	return client.ExitCode(err) == client.ExitUnreachable || errors.Is(err, context.DeadlineExceeded) || unreachable(err)
+}
+
+// formStatus returns the status of a form that shows an error: refused, unless the error comes from an outage.
+func formStatus(err error, refused int) int {
+	switch cause := client.Cause(err); {
+	case unanswered(err):
+		return http.StatusGatewayTimeout
+	case kerr.IsRetriable(cause) && !errors.Is(cause, kerr.UnknownTopicOrPartition):
+		return http.StatusServiceUnavailable
+	}
+	return refused
+}

@@ -211,7 +211,7 @@ func sendMessage(v *visit) error {
 		}
 	}
 	d.Problem = errorMessage(err)
-	return v.handler.render(v, formStatus(err), "send", d)
+	return v.handler.render(v, formStatus(err, http.StatusUnprocessableEntity), "send", d)
 }
 
 // sendAgain sends a copy of a message. After a failure, it shows the message's page again.

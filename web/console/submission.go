@@ -1,8 +1,8 @@
 package console
 
 import (
+	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -56,13 +56,10 @@ func (s *submissions) once(change func(v *visit) error) func(v *visit) error {
 	}
 }
 
-// errUnconfirmed is the cause of the errors of visit.unconfirmed.
-var errUnconfirmed = errors.New("the cluster has not confirmed the change")
-
 // unconfirmed returns the error of a change that may have been made. The same form does not make it again, but leads to path, where
 // the user can check it.
 func (v *visit) unconfirmed(path, message string) error {
 	v.submission.path, v.submission.notice = path, message
 	v.cluster.invalidate()
-	return &failure{status: http.StatusGatewayTimeout, message: message, cause: errUnconfirmed}
+	return &failure{status: http.StatusGatewayTimeout, message: message, cause: context.DeadlineExceeded}
 }
