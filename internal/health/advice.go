@@ -33,12 +33,15 @@ func (e *evaluation) beforeDecommission(n *node) (steps []string) {
 	if n.hasOffline {
 		steps = append(steps, "elect leaders for its offline partitions or delete their topics")
 	}
-	replacesInRack := func(other *node) bool { return other.takesReplicas() && other.Rack == n.Rack }
-	switch {
-	case n.Replicas > 0 && n.Rack != "" && !slices.ContainsFunc(e.sorted, replacesInRack):
-		steps = append(steps, fmt.Sprintf("add a broker in rack %s to take its replicas", n.Rack))
-	case n.hasUnmovable:
-		steps = append(steps, "add a broker to take its replicas")
+	add := "add a broker"
+	if n.holdsRack {
+		add += " in rack " + n.Rack
+	}
+	if slices.ContainsFunc(e.sorted, (*node).isSpare) {
+		add += " or put one back in service"
+	}
+	if n.holdsRack || n.hasUnmovable {
+		steps = append(steps, add+" to take its replicas")
 	}
 	return steps
 }
@@ -48,9 +51,12 @@ func (n *node) takesReplicas() bool {
 	return n.AsBroker == operations.RoleUp && n.State != operations.InMaintenance && n.State != operations.Draining
 }
 
+// isSpare reports whether the node could take replicas if it were in service.
+func (n *node) isSpare() bool { return n.AsBroker == operations.RoleUp && !n.takesReplicas() }
+
 // noteObstacles records why the replicas of a partition could not move away from their brokers.
 func (e *evaluation) noteObstacles(p *Partition, hasLeader bool) {
-	free := e.takers
+	free := len(e.takers)
 	for _, id := range p.Replicas {
 		if e.nodes[id].takesReplicas() {
 			free--
@@ -60,7 +66,17 @@ func (e *evaluation) noteObstacles(p *Partition, hasLeader bool) {
 		n := e.nodes[id]
 		n.hasOffline = n.hasOffline || !hasLeader
 		n.hasUnmovable = n.hasUnmovable || free == 0
+		n.holdsRack = n.holdsRack || (n.AsBroker == operations.RoleDown && e.losesRack(p, n))
 	}
+}
+
+// losesRack reports whether a partition would be in fewer racks, wherever its replica on n went.
+func (e *evaluation) losesRack(p *Partition, n *node) bool {
+	stays := func(rack string) bool {
+		return slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != n.ID && e.nodes[id].Rack == rack })
+	}
+	addsRack := func(taker *node) bool { return !stays(taker.Rack) }
+	return n.Rack != "" && !stays(n.Rack) && !slices.ContainsFunc(e.takers, addsRack)
 }
 
 // moreReplicas says how to replicate the partitions that have a single replica. It returns "" if the cluster has, or will
@@ -76,7 +92,7 @@ func (e *evaluation) moreReplicas() string {
 		return ""
 	}
 	step := fmt.Sprintf("run `kserver topic alter --all --replicas %d`", min(staying, 3))
-	if e.takers < staying {
+	if len(e.takers) < staying {
 		return "when all brokers are up and in service, " + step
 	}
 	return step

@@ -73,7 +73,7 @@ func Evaluate(c *Cluster) operations.Status {
 	}
 	for _, n := range e.nodes {
 		if n.takesReplicas() {
-			e.takers++
+			e.takers = append(e.takers, n)
 		}
 	}
 	for p := range c.Partitions {
@@ -100,8 +100,8 @@ type evaluation struct {
 	nodes  map[int32]*node
 	sorted []*node
 	health operations.Health
-	// takers counts the brokers to which replicas can move.
-	takers int
+	// takers are the brokers to which replicas can move.
+	takers []*node
 	// waiting holds, by reason, the partitions without a leader that have a running replica.
 	waiting map[string]*waiters
 	// commitAlone counts the partitions with three or more replicas whose min.insync.replicas is 1.
@@ -117,9 +117,9 @@ type node struct {
 	operations.Node
 	// avoidable outages would not occur if all replicas were in sync. unavoidable ones would.
 	avoidable, unavoidable outages
-	// hasOffline and hasUnmovable say, of a broker that is down, that one of its partitions has no leader, and that one
-	// has a replica on every broker that could take it.
-	hasOffline, hasUnmovable bool
+	// Of a broker that is down, these say that one of its partitions has no leader, that one has a replica on every broker that could
+	// take it, and that one would lose a rack.
+	hasOffline, hasUnmovable, holdsRack bool
 }
 
 // outages counts the partitions that would go offline, and the others that would fall below min ISR.
