@@ -3,9 +3,11 @@ package records
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/hex"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 )
 
 var errPlace = &QueryError{"the URL has no valid position to continue from; start the search again"}
@@ -19,24 +21,26 @@ type place struct {
 
 // String encodes a place in URL-safe characters.
 func (p place) String() string {
-	packed := p.topic[:]
+	var packed []byte
 	last := int32(-1)
 	for _, partition := range slices.Sorted(maps.Keys(p.offsets)) {
 		packed = binary.AppendUvarint(packed, uint64(partition-last-1))
 		packed = binary.AppendUvarint(packed, uint64(p.offsets[partition]))
 		last = partition
 	}
-	return base64.RawURLEncoding.EncodeToString(packed)
+	return hex.EncodeToString(p.topic[:]) + "." + base64.RawURLEncoding.EncodeToString(packed)
 }
 
 // parsePlace decodes the result of String.
 func parsePlace(text string) (place, error) {
-	packed, err := base64.RawURLEncoding.DecodeString(text)
+	id, offsets, _ := strings.Cut(text, ".")
+	topic, badID := hex.DecodeString(id)
+	packed, err := base64.RawURLEncoding.DecodeString(offsets)
 	p := place{offsets: make(map[int32]int64)}
-	if err != nil || len(packed) <= len(p.topic) {
+	if badID != nil || err != nil || len(topic) != len(p.topic) || len(packed) == 0 {
 		return place{}, errPlace
 	}
-	packed = packed[copy(p.topic[:], packed):]
+	copy(p.topic[:], topic)
 	next := func() uint64 {
 		v, n := binary.Uvarint(packed)
 		if n <= 0 || v > math.MaxInt64 {

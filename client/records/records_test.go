@@ -16,13 +16,13 @@ func TestPlace(t *testing.T) {
 		if err != nil || got.topic != p.topic || !maps.Equal(got.offsets, offsets) {
 			t.Errorf("%v became %v (%v) by %q", p, got, err, p.String())
 		}
-		if strings.Trim(p.String(), "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+		if strings.Trim(p.String(), "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.") != "" {
 			t.Errorf("%q does not fit into an address", p.String())
 		}
 	}
-	const valid = "AAAAAAAAAAAAAAAAAAAAAAAA" // a topic id and one offset
+	id := strings.Repeat("0", 32) + "."
 	for _, text := range []string{
-		"", "!", "AAA", valid[:22], valid + "AA=", valid + "gA", valid + "AA", valid + "____________________", valid + "_____w8A",
+		"", "!", id, id[2:] + "AAA", strings.Repeat("A", 32), id + "AA=", id + "gA", id + "AA", id + "____________________", id + "_____w8A",
 	} {
 		if got, err := parsePlace(text); err == nil {
 			t.Errorf("%q is %v", text, got)
