@@ -159,9 +159,11 @@ func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e cli
 			}
 			row.New, row.Clipped = t.offsetFor(row, start, end, first)
 			if t.pinned != nil {
-				if row.New, ok = t.pinned.Get(scope.topic, partition); !ok || row.New < start || row.New > end {
+				pinned, ok := t.pinned.Get(scope.topic, partition)
+				if !ok || pinned < start || pinned > end {
 					return nil, client.Failf(client.ExitFailed, "%s/%d has changed since the preview; nothing was reset", scope.topic, partition)
 				}
+				row.New = pinned
 			}
 			if !t.current {
 				row.skipped = row.New - row.position(start, end)

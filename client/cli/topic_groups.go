@@ -19,15 +19,16 @@ type topicGroups struct {
 	offsets map[string]client.Offsets // by group; a group whose offsets could not be read is missing
 }
 
-func findTopicGroups(ctx context.Context, cc *clusterClient) (g topicGroups, err error) {
-	if g.list, err = cc.listGroups(ctx); err != nil {
-		return g, err
+func findTopicGroups(ctx context.Context, cc *clusterClient) (topicGroups, error) {
+	list, err := cc.listGroups(ctx)
+	if err != nil {
+		return topicGroups{}, err
 	}
-	if g.readers, err = topicReaders(ctx, cc, g.list); err != nil {
-		return g, err
+	readers, err := topicReaders(ctx, cc, list)
+	if err != nil {
+		return topicGroups{}, err
 	}
-	g.offsets = storedOffsets(ctx, cc, g.list)
-	return g, nil
+	return topicGroups{list, readers, storedOffsets(ctx, cc, list)}, nil
 }
 
 // describeLoss adds to the plan of a topic's deletion the groups that are affected, whether they run or not.

@@ -7,6 +7,13 @@ import (
 	"slices"
 )
 
+// unsentParameter marks the page of a form that was submitted without a session, which then shows unsentNotice.
+const (
+	unsentParameter = "unsent"
+	unsentNotice    = "Your form was not submitted. Messages and the values of settings could not be kept: enter them again, " +
+		"or use the browser's Back button, and go back past the login."
+)
+
 // pageAfterLogin returns the page to show after the login that r needs, or "" for the overview. For a
 // submitted form it is that form, filled in again. The page is fetched with GET, which changes nothing.
 func pageAfterLogin(r *http.Request) string {
@@ -16,19 +23,23 @@ func pageAfterLogin(r *http.Request) string {
 	if r.Method != http.MethodPost {
 		return r.URL.RequestURI()
 	}
-	filledIn := (&url.URL{Path: r.URL.Path, RawQuery: publicValues(r).Encode()}).RequestURI()
-	if len(filledIn) > maxNextBytes {
-		return r.URL.RequestURI()
+	values := publicValues(r)
+	values.Set(unsentParameter, "1")
+	if filledIn := r.URL.EscapedPath() + "?" + values.Encode(); len(filledIn) <= maxNextBytes {
+		return filledIn
 	}
-	return filledIn
+	return r.URL.EscapedPath() + "?" + unsentParameter + "=1"
 }
 
 // publicValues returns the values of a submitted form that may appear in a URL, and thus in the
 // browser's history and a proxy's log.
 func publicValues(r *http.Request) url.Values {
-	values, names := r.URL.Query(), []string{"topic"} // of the forms that send a message, whose content is confidential
-	if i := slices.IndexFunc(forms, func(f *form) bool { return f.path == r.URL.Path }); i >= 0 {
-		values, names = url.Values{}, forms[i].publicFields() // the user may have cleared what the URL had filled in
+	values, names := url.Values{}, []string{"topic"}
+	switch i := slices.IndexFunc(forms, func(f *form) bool { return f.path == r.URL.Path }); {
+	case i >= 0:
+		names = forms[i].publicFields()
+	case r.URL.Path == "/message": // only here the URL says more than the form: it names the message
+		values, names = r.URL.Query(), []string{"to"}
 	}
 	submitted := startOfForm(r)
 	for _, name := range names {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize/english"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -86,33 +87,86 @@ func (v *visit) blockers(rows []offsetRow) (found []blocker) {
 	return found
 }
 
-// lagging returns the sorted names of the groups that are not known to have read all of a blocker's topics.
-func (b blocker) lagging(consumed consumption) (groups []string) {
-	for i, p := range b.Partitions {
-		if i > 0 && b.Partitions[i-1].Topic == p.Topic {
-			continue
+// lagging returns the groups that are not known to have read all of a topic.
+func (c consumption) lagging(topic string) (groups []string) {
+	for _, g := range c.byTopic[topic] {
+		if g.Lag.Records != 0 {
+			groups = append(groups, g.Name)
 		}
-		for _, g := range consumed.byTopic[p.Topic] {
-			if g.Lag.Records != 0 {
-				groups = append(groups, g.Name)
-			}
+	}
+	return groups
+}
+
+// positions has the committed offsets of some groups, and the last stable offsets of their topics.
+type positions struct {
+	committed kadm.FetchOffsetsResponses
+	stable    kadm.ListedOffsets
+}
+
+func (c *connection) fetchPositions(ctx context.Context, all []blocker, consumed consumption) (p positions, err error) {
+	topics, groups := make(kadm.TopicsSet), []string(nil)
+	for _, b := range all {
+		for _, partition := range b.Partitions {
+			topics.Add(partition.Topic)
 		}
+	}
+	for topic := range topics {
+		groups = append(groups, consumed.lagging(topic)...)
+	}
+	if len(groups) == 0 {
+		return p, nil
+	}
+	admin := kadm.NewClient(c.bulk)
+	slices.Sort(groups)
+	p.committed = admin.FetchManyOffsets(ctx, slices.Compact(groups)...)
+	p.stable, err = admin.ListCommittedOffsets(ctx, topics.Topics()...)
+	return p, err
+}
+
+// passed reports whether a group is known to have read beyond an open transaction, as only read_uncommitted does.
+func (p positions) passed(group string, in lag.TopicPartition) bool {
+	commit, _ := p.committed[group].Fetched.Lookup(in.Topic, in.Partition)
+	stable, listed := p.stable.Lookup(in.Topic, in.Partition)
+	return listed && stable.Err == nil && commit.At > stable.Offset
+}
+
+// waiting returns the sorted names of the groups that a blocker holds back if they use read_committed. The brokers do not report a
+// group's isolation level.
+func (b blocker) waiting(consumed consumption, at positions) (groups []string) {
+	for _, p := range b.Partitions {
+		groups = append(groups, slices.DeleteFunc(consumed.lagging(p.Topic), func(group string) bool { return at.passed(group, p) })...)
 	}
 	slices.Sort(groups)
 	return slices.Compact(groups)
 }
 
+// blockedGroups warns about the transactions for which a group is stuck. It reads no offsets while all transactions are short.
+func (v *visit) blockedGroups(m *metadata) ([]issue, error) {
+	c := v.cluster
+	all, err := c.Blockers(v.ctx)
+	old := slices.DeleteFunc(slices.Clone(all), func(b blocker) bool { return b.Age < stuckAfter })
+	if err != nil || len(old) == 0 {
+		return nil, err
+	}
+	consumed, err := v.consumption(m)
+	if err != nil {
+		return nil, err
+	}
+	at, err := c.positions.Get(v.ctx, c.scaled(lagAge), c.bulkWait(), func(ctx context.Context) (positions, error) {
+		return c.fetchPositions(ctx, old, consumed)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return blockerIssues(old, consumed, at), nil
+}
+
 // maxBlockerIssues limits the transactions that the overview names.
 const maxBlockerIssues = 3
 
-// blockerIssues warns about the oldest transactions for which a group may be stuck. The brokers do not report a group's
-// isolation level.
-func blockerIssues(all []blocker, consumed consumption) (list []issue) {
+func blockerIssues(all []blocker, consumed consumption, at positions) (list []issue) {
 	for _, b := range all {
-		if b.Age < stuckAfter {
-			break
-		}
-		groups := b.lagging(consumed)
+		groups := b.waiting(consumed, at)
 		if len(groups) == 0 {
 			continue
 		}

@@ -24,12 +24,11 @@ func TestBlockerIssues(t *testing.T) {
 		blockers []blocker
 		issues   int
 	}{
-		"short":                {in("waited", stuckAfter-time.Second), 0},
 		"its group is past it": {in("passed", time.Hour), 0},
 		"no group":             {in("unread", time.Hour), 0},
 		"many":                 {slices.Repeat(in("waited", time.Hour), 10), maxBlockerIssues + 1},
 	} {
-		if got := blockerIssues(c.blockers, consumed); len(got) != c.issues {
+		if got := blockerIssues(c.blockers, consumed, positions{}); len(got) != c.issues {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
@@ -38,7 +37,7 @@ func TestBlockerIssues(t *testing.T) {
 			`With read_committed, it blocks the group "a" and 1 other until it ends or is aborted.`,
 		Path: "/transactions?q=x%26y", Link: "Transactions",
 	}
-	if got := blockerIssues(in("waited", time.Minute), consumed); !slices.Equal(got, []issue{want}) {
+	if got := blockerIssues(in("waited", time.Minute), consumed, positions{}); !slices.Equal(got, []issue{want}) {
 		t.Error(got)
 	}
 }

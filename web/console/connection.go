@@ -56,6 +56,7 @@ type connection struct {
 	slowness    web.Cache[slowness]
 	traffic     web.Cache[traffic[string]]
 	blockers    web.Cache[[]blocker]
+	positions   web.Cache[positions]
 	rates       rateMeter
 	partitions  atomic.Int64 // partition count in the latest metadata
 	schemas     records.Schemas
@@ -132,4 +133,5 @@ func (c *connection) invalidate() {
 	c.consumption.Invalidate()
 	c.volumes.Invalidate()
 	c.blockers.Invalidate()
+	c.positions.Invalidate()
 }

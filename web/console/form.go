@@ -59,6 +59,7 @@ type field struct {
 	kind     fieldKind // text if empty
 	required bool
 	exact    bool // a name that may begin or end with white space: "ann " and "ann" are two users
+	private  bool // may hold a secret, such as the value of a setting
 	options  []option
 	// suggest returns values for autocompletion.
 	suggest func(v *visit, in input) []string
@@ -174,10 +175,10 @@ func (f *form) renderForm(v *visit, in input, inputErr error) error {
 	return v.handler.render(v, status, "form", page)
 }
 
-// publicFields returns the names of the fields, except those for the values of settings, which may be secrets.
+// publicFields returns the names of the fields that may appear in a log or a URL.
 func (f *form) publicFields() (names []string) {
 	for _, d := range f.fields {
-		if d.name != "value" && d.name != "config" {
+		if !d.private {
 			names = append(names, d.name)
 		}
 	}

@@ -20,7 +20,7 @@ var forms = []*form{
 				help: "The maximum number of consumers in a group that can share the work. Leave empty for the cluster's default."},
 			{name: "replicas", label: "Replication factor", kind: numberField,
 				help: "The number of brokers that store each partition. Leave empty for the cluster's default."},
-			{name: "config", label: "Settings", kind: linesField,
+			{name: "config", label: "Settings", kind: linesField, private: true,
 				help: "One per line, such as retention.ms=86400000. Other settings use the cluster's defaults."},
 		},
 		line: func(in input) (flags, args []string) {
@@ -93,7 +93,7 @@ var forms = []*form{
 		about: "This setting overrides the cluster's default.",
 		fields: []field{
 			resourceKind, resourceName, settingKey,
-			{name: "value", label: "New value"},
+			{name: "value", label: "New value", private: true},
 		},
 		line: func(in input) (flags, args []string) {
 			return nil, []string{in.get("kind"), in.get("name"), in.get("key") + "=" + in.get("value")}

@@ -82,7 +82,7 @@ func (s messageSearch) Summary() string {
 	return found + "."
 }
 
-// Unavailable describes the partitions that cannot be searched for now, or returns "".
+// Unavailable describes the partitions that cannot be searched at the moment, or returns "".
 func (s messageSearch) Unavailable() string {
 	if len(s.Leaderless) == 0 {
 		return ""
@@ -218,6 +218,7 @@ func showMessages(v *visit) (any, error) {
 		s.Problem = wrong.Error() // show the form again, so that the user can correct it
 		return s, nil
 	}
+	v.partial = len(s.Leaderless) > 0
 	for _, r := range s.Records {
 		key, value := r.Show(s.Topic, q.Schemas)
 		s.Rows = append(s.Rows, messageRow{Record: r, Topic: s.Topic, Key: newShownText(key), Value: newShownText(value)})

@@ -43,7 +43,7 @@ func showOverview(v *visit) (any, error) {
 		lagKnown          bool
 		links             int
 		slow              slowness
-		blockers          []blocker
+		blocked           []issue
 		noBlockers        error
 		requests          sync.WaitGroup
 	)
@@ -52,7 +52,7 @@ func showOverview(v *visit) (any, error) {
 	requests.Go(func() { metrics = v.clusterPlots(m) })
 	requests.Go(func() { links = len(v.knownLinks(m)) })
 	requests.Go(func() { slow = v.cluster.Slowness(v.ctx, m, s) })
-	requests.Go(func() { blockers, noBlockers = v.cluster.Blockers(v.ctx) })
+	requests.Go(func() { blocked, noBlockers = v.blockedGroups(m) })
 	requests.Wait()
 	if _, s, err = v.status(); err != nil { // a silent broker may have delayed the requests
 		return nil, err
@@ -74,12 +74,6 @@ func showOverview(v *visit) (any, error) {
 				o.Lagging = append(o.Lagging, g)
 			}
 		}
-	}
-	var blocked []issue
-	if len(blockers) > 0 && lagKnown {
-		var consumed consumption
-		consumed, noBlockers = v.consumption(m)
-		blocked = blockerIssues(blockers, consumed)
 	}
 	o.Problems = slices.Concat(v.issues(s, disks, groups), blocked, slow.Issues)
 	o.Slowness, o.LinkCount, o.BlockersErr = slow, links, noBlockers

@@ -199,6 +199,7 @@ type visit struct {
 
 	section    string
 	live       bool
+	partial    bool        // the view could not read everything
 	download   bool        // the response is a file, unless it is an error
 	submission *submission // nil for GET
 }
@@ -282,6 +283,7 @@ type layout struct {
 	Node     string // the node that serves the console, or "" if the visitor may not know it
 	Live     bool
 	Failed   bool // the page shows an error that may pass, and static/live.js loads it again then
+	Partial  bool // like Failed, but the rest of the page is usable, and must stay as it is until then
 	Outage   string
 	Data     any
 }
@@ -291,7 +293,10 @@ func (h *handler) render(v *visit, status int, name string, data any) error {
 	var out bytes.Buffer
 	l := layout{
 		Title: v.Title, Sections: h.offered(sections), Section: v.section, Tabs: h.offered(v.Tabs), Here: v.URL.RequestURI(), User: v.user,
-		Notice: h.notices.take(v.URL.Query().Get("notice")), Live: v.live, Data: data,
+		Notice: h.notices.take(v.URL.Query().Get("notice")), Live: v.live, Partial: v.partial, Data: data,
+	}
+	if v.Method == http.MethodGet && v.cluster != nil && v.form.Has(unsentParameter) {
+		l.Notice = unsentNotice
 	}
 	if v.live {
 		l.Outage = v.outage(v.cluster.bulkWait())

@@ -64,6 +64,8 @@ func explain(err error) *failure {
 			return &failure{status: http.StatusNotFound, message: sentence(forPage(f)), cause: err}
 		case cause != nil:
 			err = cause
+		case f.Code == client.ExitFailed || f.Code == client.ExitUnreachable:
+			return &failure{status: http.StatusServiceUnavailable, message: sentence(forPage(f)), cause: err}
 		}
 	}
 	err = client.Cause(err)
@@ -94,9 +96,9 @@ func explain(err error) *failure {
 	return say(http.StatusInternalServerError, "%s", err)
 }
 
-// terminalAdvice matches the advice of a command which only lists names, because the console has pages for that, and a flag in
-// brackets.
-var terminalAdvice = lazy.Regexp(`; kserver \w+ list lists [^;]*| \(--[a-z-]+\)`)
+// terminalAdvice matches the advice of a command which only lists names, because the console has pages for that, a flag in
+// brackets, and the choice of other partitions.
+var terminalAdvice = lazy.Regexp(`; kserver \w+ list lists [^;]*| \(--[a-z-]+\)|; use --partition [^;]*`)
 
 // forPage returns the message of a command without what belongs on a terminal.
 func forPage(f *client.Failure) string {

@@ -40,7 +40,7 @@ func TestAFormAfterItsSessionHasEnded(t *testing.T) {
 		end()
 		login := b.confirm(http.StatusOK, "/topic/delete", plan, url.Values{"typed": {"orders"}})
 		shows(t, login, "Your session had ended.", nothingChanged)
-		shows(t, b.logIn("ann", nextOf(t, login)), "<h1>Delete topic orders?</h1>")
+		shows(t, b.logIn("ann", nextOf(t, login)), "<h1>Delete topic orders?</h1>", "Your form was not submitted.")
 		if topics, err := b.admin().ListTopics(t.Context()); err != nil || !topics.Has("orders") {
 			t.Fatalf("after a %s, the topics are %v (%v)", name, topics.Names(), err)
 		}
@@ -54,8 +54,10 @@ func TestALoginLeadsBackToTheForm(t *testing.T) {
 	large := strings.Repeat("x", maxFormBytes/2)
 	for _, c := range []struct{ path, form, want string }{
 		{"/messages/send", "topic=orders&key=private&value=private&headers=a%3Dprivate", "/messages/send?topic=orders"},
+		{"/messages/send?topic=orders&partition=0&offset=0", "topic=orders&value=corrected", "/messages/send?topic=orders"},
+		{"/quota/set", "user=ann&value=1MB", "/quota/set?user=ann&value=1MB"},
 		{"/messages/send", "topic=orders&value=" + large, "/messages/send?topic=orders"},
-		{message, "to=orders", message},
+		{message, "to=retry", "/message?offset=0&partition=0&to=retry&topic=orders"},
 		{"/user/add", "user=eve&secret=private&step=do&plan=1&once=2", "/user/add?user=eve"},
 		{"/settings/set", "kind=broker&name=1&key=ssl.key.password&value=private", "/settings/set?key=ssl.key.password&kind=broker&name=1"},
 		{"/topic/create", "topic=a%26b&partitions=3&replicas=&config=private", "/topic/create?partitions=3&topic=a%26b"},
@@ -66,7 +68,10 @@ func TestALoginLeadsBackToTheForm(t *testing.T) {
 		login := b.read(http.StatusOK, c.path, func(at string) (*http.Response, error) {
 			return b.client.Post(at, "application/x-www-form-urlencoded", strings.NewReader(c.form))
 		})
-		if got := nextOf(t, login); got != c.want {
+		next, _ := url.Parse(nextOf(t, login))
+		query := next.Query()
+		query.Del(unsentParameter)
+		if got := strings.TrimSuffix(next.Path+"?"+query.Encode(), "?"); got != c.want {
 			t.Errorf("%s with %.80s leads back to %.80q, want %q", c.path, c.form, got, c.want)
 		}
 	}
@@ -93,7 +98,7 @@ func TestAFormAfterThePasswordHasChanged(t *testing.T) {
 	}
 	beginWithOldPassword()
 	login := b.post(http.StatusOK, "/topic/create", url.Values{"topic": {"orders"}})
-	shows(t, login, nothingChanged, `value="/topic/create?topic=orders"`)
+	shows(t, login, nothingChanged, `value="/topic/create?topic=orders&amp;unsent=1"`)
 
 	beginWithOldPassword()
 	shows(t, b.get(http.StatusOK, "/groups"), loginHeading, `value="/groups"`)

@@ -46,14 +46,24 @@ test("error pages recover when the broker is back", async () => {
 		await site.kserver("topic", "create", "far", "--partitions", "1", "--replicas", "1");
 		await site.kserver("partition", "reassign", "far", "--to", "2");
 		await site.kserver("produce", "far", "--value", "still here");
+		await site.kserver("topic", "create", "half", "--partitions", "2", "--replicas", "1");
+		for (const partition of [0, 1]) await site.kserver("partition", "reassign", "half", "-p", `${partition}`, "--to", `${partition + 1}`);
+		await site.kserver("produce", "half", "-p", "1", "--value", "was away");
 		await stop();
 		const [messages, settings] = await Promise.all(["/messages?topic=far", "/broker/settings?id=2"].map(site.visit));
 		for (const page of [messages, settings]) assert.equal(await page.locator("h1").innerText(), "Error");
+		assert.doesNotMatch(await messages.getByRole("alert").innerText(), /--/);
+		const [half, used] = await Promise.all([0, 1].map(() => site.visit("/messages?topic=half")));
+		for (const page of [half, used]) await page.getByText("without a leader could not be read").waitFor();
+		await used.getByLabel("Text").fill("half a wo");
 		stop = await startSecond();
+		await half.getByText("was away").waitFor();
+		await used.getByText("The outage is over").waitFor();
+		assert.equal(await used.getByLabel("Text").inputValue(), "half a wo");
 		await messages.getByText("still here").waitFor();
 		await messages.getByRole("button", { name: "Show new messages" }).waitFor(); // its scripts run
 		await settings.getByRole("heading", { name: "Broker 2" }).waitFor();
-		for (const page of [messages, settings]) await page.close();
+		for (const page of [messages, settings, half, used]) await page.close();
 	} finally {
 		await stop();
 	}

@@ -96,7 +96,7 @@ test("a message is not sent after a logout in another tab, and its text is not l
 	await site.inspect(page, "unsent");
 
 	await logIn(page, "ann");
-	assert.equal(page.url(), site.url + "/messages/send?topic=orders");
+	assert.equal(page.url(), site.url + "/messages/send?topic=orders&unsent=1");
 	await (await site.visit("/messages?topic=orders")).getByText("No messages found.").waitFor();
 	await page.goBack(); // to the login form
 	await page.goBack();

@@ -49,17 +49,23 @@ function refresh(page) {
 	if (document.activeElement !== focused) focused.focus({ preventScroll: true }); // it was moved
 }
 
-let edited = false;
-content.addEventListener("input", () => (edited = true));
+const partial = content.dataset.failed === "partly";
+let inUse = false;
+for (const event of partial ? ["input", "click"] : ["input"]) content.addEventListener(event, () => (inUse = true));
 
 /**
- * Loads an error page again once its error has passed, so that it gets its title, tabs and scripts.
+ * Loads a page again once its error has passed, so that it gets its title, tabs and scripts. One that is in use only says so.
  * @param {Document} page
  */
 function recover(page) {
-	if (edited) return; // submitting the form shows the current state
-	if (page.querySelector("[data-failed]")) refresh(page);
-	else location.reload();
+	const passed = !page.querySelector("[data-failed]");
+	if (inUse && passed) {
+		for (const problem of content.querySelectorAll("[data-passes]")) problem.textContent = "The outage is over. Reload the page to see everything.";
+	} else if (passed) {
+		location.reload();
+	} else if (!inUse && !partial) {
+		refresh(page);
+	}
 }
 
 const failed = content.hasAttribute("data-failed");
