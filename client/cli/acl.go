@@ -79,6 +79,8 @@ func showACLs(out *output, lines []aclLine) error {
 	})
 }
 
+var aclResourceTypes = []string{"topic", "group", "transactional-id", "cluster"}
+
 // aclFlags select the principal and the resource of ACLs.
 type aclFlags struct {
 	user, host, topic, group, transaction string
@@ -120,10 +122,10 @@ func (a *aclFlags) resource() (kind kmsg.ACLResourceType, name *string, err erro
 		err = client.Usagef("--prefixed requires --topic, --group or --transactional-id")
 	case a.resourceType != "" && name != nil:
 		err = client.Usagef("--resource-type cannot be combined with --topic, --group, --transactional-id or --cluster")
+	case slices.Contains(aclResourceTypes, a.resourceType):
+		kind, err = kmsg.ParseACLResourceType(a.resourceType)
 	case a.resourceType != "":
-		if kind, err = kmsg.ParseACLResourceType(a.resourceType); err != nil {
-			err = client.Usagef("--resource-type %s: give topic, group, transactional-id or cluster", a.resourceType)
-		}
+		err = client.Usagef("--resource-type %s: give one of %s", a.resourceType, strings.Join(aclResourceTypes, ", "))
 	}
 	return kind, name, err
 }
@@ -388,8 +390,8 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 	}
 	a.add(cmd)
 	cmd.Flags().StringVar(&a.resourceType, "resource-type", "",
-		"with --user: remove only the ACLs on resources of this `type`: topic, group, transactional-id or cluster")
-	completeWith(cmd, "resource-type", "topic", "group", "transactional-id", "cluster")
+		"with --user: remove only the ACLs on resources of this `type`: "+strings.Join(aclResourceTypes, ", "))
+	completeWith(cmd, "resource-type", aclResourceTypes...)
 	allow := cmd.Flags().Bool("allow", false, "remove only ACLs that allow")
 	deny := cmd.Flags().Bool("deny", false, "remove only ACLs that deny")
 	dryRun := dryRunFlag(cmd)
@@ -398,6 +400,11 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		f, err := a.filter()
 		if err != nil {
 			return err
+		}
+		for _, name := range []string{"user", "host", "topic", "group", "transactional-id", "resource-type"} {
+			if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" { // such as a variable that is not set
+				return client.Usagef("--%s is empty; to remove ACLs whatever its value, leave it out", name)
+			}
 		}
 		if a.user == "" && f.ResourceName == nil {
 			return client.Usagef("select the ACLs to remove with --user, --topic, --group, --transactional-id or --cluster")
