@@ -25,15 +25,23 @@ func (cc *clusterClient) explain(err error) error {
 		return err
 	}
 	if _, eof := errors.AsType[*kgo.ErrFirstReadEOF](err); eof {
-		return client.Failf(client.ExitUnreachable, "%s closed the connection immediately: %s", cc.conn.Where(), cc.conn.ClosedHint())
+		return client.Failf(client.ExitUnreachable, "%s closed the connection immediately: %s", cc.where(), cc.conn.ClosedHint())
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		if last := cc.watch.LastError(); last != "" {
 			return client.Failf(client.ExitUnreachable, "no response within %s; last error: %s", cc.conn.Timeout, last)
 		}
-		return client.Failf(client.ExitUnreachable, "%s did not respond within %s (--timeout)", cc.conn.Where(), cc.conn.Timeout)
+		return client.Failf(client.ExitUnreachable, "%s did not respond within %s (--timeout)", cc.where(), cc.conn.Timeout)
 	}
 	return err
+}
+
+// where names the brokers for a message. The flags say nothing about the client of a Runner's caller.
+func (cc *clusterClient) where() string {
+	if cc.lent != nil {
+		return "a broker"
+	}
+	return cc.conn.Where()
 }
 
 // brokerError is client.ResponseError for the error code and message of a response. It returns nil for code 0.

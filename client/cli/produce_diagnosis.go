@@ -106,7 +106,7 @@ func (cc *clusterClient) notValid(topic string, err error) error {
 	if len(needs) == 0 {
 		return err
 	}
-	return client.Failf(client.ExitFailed, "%w; %s", err, strings.Join(needs, ", and "))
+	return client.TopicError(topic, kerr.InvalidRecord, strings.Join(needs, ", and "))
 }
 
 // noteExpired warns if the topic's retention would delete a record with this timestamp immediately.
