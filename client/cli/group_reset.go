@@ -74,6 +74,9 @@ type resetRow struct {
 	Clipped bool `json:"clipped,omitempty"`
 	// skipped is the number of records that the group then never reads. It is negative for records that the group reads again.
 	skipped int64
+	// deleted counts the records from a pinned New on that have been deleted since. The commit passes them: an offset before the
+	// partition's start would make consumers follow auto.offset.reset.
+	deleted int64
 }
 
 // position returns the first offset in [start, end] that the group has not read.
@@ -160,13 +163,13 @@ func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e cli
 			row.New, row.Clipped = t.offsetFor(row, start, end, first)
 			if t.pinned != nil {
 				pinned, ok := t.pinned.Get(scope.topic, partition)
-				if !ok || pinned < start || pinned > end {
+				if !ok || pinned > end {
 					return nil, client.Failf(client.ExitFailed, "%s/%d has changed since the preview; nothing was reset", scope.topic, partition)
 				}
-				row.New = pinned
+				row.New, row.deleted = pinned, max(start-pinned, 0)
 			}
 			if !t.current {
-				row.skipped = row.New - row.position(start, end)
+				row.skipped = row.New + row.deleted - row.position(start, end)
 			}
 			rows = append(rows, row)
 		}
@@ -428,7 +431,7 @@ func commitReset(ctx context.Context, s *session, group string, rows []resetRow)
 	var commit kadm.Offsets
 	old := client.Offsets{}
 	for _, r := range rows {
-		commit.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.New, LeaderEpoch: -1})
+		commit.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.New + r.deleted, LeaderEpoch: -1})
 		if r.Committed != nil && *r.Committed != r.New {
 			old.Set(r.Topic, r.Partition, *r.Committed)
 		}

@@ -29,10 +29,11 @@ func showReset(out *output, rows []resetRow) error {
 
 // resetEffect says how many records a group skips, and how many it reads again. Like lag, it counts offsets.
 func resetEffect(rows []resetRow) string {
-	var skipped, repeated int
+	var skipped, repeated, deleted int
 	for _, r := range rows {
 		skipped += int(max(r.skipped, 0))
 		repeated += int(max(-r.skipped, 0))
+		deleted += int(r.deleted)
 	}
 	effect := "skips no record"
 	if skipped > 0 {
@@ -40,6 +41,9 @@ func resetEffect(rows []resetRow) string {
 	}
 	if repeated > 0 {
 		effect += ", and reads " + count(repeated, "record") + " again"
+	}
+	if deleted > 0 {
+		effect += "; it starts " + count(deleted, "record") + " later than previewed, because those have been deleted since"
 	}
 	return effect
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client/command"
 )
@@ -39,7 +40,21 @@ func (Runner) Plan(ctx context.Context, t command.Target, l command.Line) (comma
 			r.plan[0].Warnings = append(r.plan[0].Warnings, strings.TrimSpace(warning))
 		}
 	}
+	identifyTopics(ctx, t, r.plan)
 	return r.plan, err
+}
+
+// identifyTopics sets the ids in the parts about topics. If it fails, the plan equals no plan that has them.
+func identifyTopics(ctx context.Context, t command.Target, plan command.Plan) {
+	for i, part := range plan {
+		if part.Kind != "topic" {
+			continue
+		}
+		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &part.Name}}}
+		if resp, err := req.RequestWith(ctx, t.Client); err == nil && len(resp.Topics) == 1 {
+			plan[i].TopicID = resp.Topics[0].TopicID
+		}
+	}
 }
 
 // Run implements command.Runner.

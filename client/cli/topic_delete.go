@@ -81,7 +81,7 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		}
 	}
 	var starts, ends kadm.ListedOffsets
-	var groups topicGroups
+	var groups *topicGroups
 	var onDisk disks
 	if len(there) > 0 {
 		if starts, err = client.ListOffsets(ctx, s.cluster.adm.ListStartOffsets, there...); err != nil {
@@ -90,14 +90,14 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		if ends, err = client.ListOffsets(ctx, s.cluster.adm.ListEndOffsets, there...); err != nil {
 			return err
 		}
-		if groups, err = findTopicGroups(ctx, s.cluster); err != nil {
-			return err
-		}
 		partitions := make(kadm.TopicsSet)
 		for _, name := range there {
 			for p := range details[name].Partitions {
 				partitions.Add(name, p)
 			}
+		}
+		if groups, err = findTopicGroups(ctx, s.cluster, partitions); err != nil {
+			return err
 		}
 		onDisk = newDisks(s.cluster.logDirs(ctx, partitions))
 	}
@@ -117,7 +117,6 @@ func planTopicDelete(ctx context.Context, s *session, names []string, ifExists b
 		}
 		part := command.NewPart("topic", name, r.Done)
 		if details[name].Err == nil {
-			part.ID = details[name].ID.String()
 			part.Remove("partitions", fmt.Sprint(len(details[name].Partitions)))
 			records := recordCount(describeTopic(details[name], starts, ends))
 			part.Remove("records", records)

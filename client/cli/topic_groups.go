@@ -4,80 +4,140 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
 	"kserver/client/command"
 )
 
-// topicGroups is what the groups that the caller may describe have to do with topics.
+// offsetsPerRequest bounds the memory that the offsets of many groups take at once.
+const offsetsPerRequest = 20_000
+
+// topicGroups is what the groups have to do with some topics.
 type topicGroups struct {
-	list    []groupLine
 	readers map[string][]string       // from topicReaders
-	offsets map[string]client.Offsets // by group; a group whose offsets could not be read is missing
+	offsets map[string]map[string]int // by topic and group, the number of partitions with an offset
+	hidden  bool                      // there may be groups that the caller may not describe
+	unknown bool                      // the offsets could not be read
 }
 
-func findTopicGroups(ctx context.Context, cc *clusterClient) (topicGroups, error) {
+func findTopicGroups(ctx context.Context, cc *clusterClient, topics kadm.TopicsSet) (*topicGroups, error) {
 	list, err := cc.listGroups(ctx)
 	if err != nil {
-		return topicGroups{}, err
+		return nil, err
 	}
 	readers, err := topicReaders(ctx, cc, list)
 	if err != nil {
-		return topicGroups{}, err
+		return nil, err
 	}
-	return topicGroups{list, readers, storedOffsets(ctx, cc, list)}, nil
+	var committing, sharing []string
+	for _, group := range list {
+		if group.Type == "share" {
+			sharing = append(sharing, group.Name)
+		} else {
+			committing = append(committing, group.Name)
+		}
+	}
+	ctx, cancel := cc.optional(ctx)
+	defer cancel()
+	g := &topicGroups{readers: readers, offsets: make(map[string]map[string]int), hidden: !cc.mayDescribeCluster(ctx)}
+	for topic := range topics {
+		g.offsets[topic] = make(map[string]int)
+	}
+	g.unknown = errors.Join(g.countCommits(ctx, cc, committing, topics), g.countShareOffsets(ctx, cc, sharing)) != nil
+	return g, nil
 }
 
 // describeLoss adds to the plan of a topic's deletion the groups that are affected, whether they run or not.
-func (g topicGroups) describeLoss(part *command.PlanPart, topic string) {
-	var unknown []string
-	for _, group := range g.list {
-		offsets, known := g.offsets[group.Name]
-		if !known {
-			unknown = append(unknown, group.Name)
-		} else if n := len(offsets[topic]); n > 0 {
-			part.Remove("offsets of group "+group.Name, count(n, "partition"))
-		}
-	}
+func (g *topicGroups) describeLoss(part *command.PlanPart, topic string) {
 	part.Notes = append(part.Notes, g.readers[topic]...)
-	if len(unknown) > 0 {
-		part.Note("Warning: %s, such as %s, may lose offsets that could not be read.", count(len(unknown), "group"), unknown[0])
+	if g.unknown { // a partial list would differ each time, so that the plan could never be confirmed
+		part.Note("Warning: groups lose their offsets in this topic, and it could not be found out which have any.")
+		return
+	}
+	for _, group := range slices.Sorted(maps.Keys(g.offsets[topic])) {
+		part.Remove("offsets of group "+group, count(g.offsets[topic][group], "partition"))
+	}
+	if g.hidden {
+		part.Note("Groups that you may not describe are not listed, and lose their offsets too.")
 	}
 }
 
-// storedOffsets returns the committed offsets of groups, or the start offsets of share groups. It leaves out a group that fails.
-func storedOffsets(ctx context.Context, cc *clusterClient, list []groupLine) map[string]client.Offsets {
-	ctx, cancel := cc.optional(ctx)
-	defer cancel()
-	var committing, sharing []string
-	for _, g := range list {
-		if g.Type == "share" {
-			sharing = append(sharing, g.Name)
-		} else {
-			committing = append(committing, g.Name)
+// check returns the error of a group, unless it only means that the group is gone or hidden.
+func (g *topicGroups) check(err error) error {
+	switch cause := client.Cause(err); {
+	case errors.Is(cause, kerr.GroupAuthorizationFailed):
+		g.hidden = true
+	case !errors.Is(cause, kerr.GroupIDNotFound):
+		return err
+	}
+	return nil
+}
+
+// countCommits asks only for the given partitions, because the groups may have millions of other offsets.
+func (g *topicGroups) countCommits(ctx context.Context, cc *clusterClient, groups []string, topics kadm.TopicsSet) error {
+	var wanted []kmsg.OffsetFetchRequestGroupTopic
+	partitions := 1
+	for _, t := range topics.Sorted() {
+		wanted = append(wanted, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
+		partitions += len(t.Partitions)
+	}
+	for batch := range slices.Chunk(groups, max(offsetsPerRequest/partitions, 1)) {
+		req := kmsg.NewPtrOffsetFetchRequest()
+		for _, name := range batch {
+			req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1, Topics: slices.Clone(wanted)})
+		}
+		for _, shard := range cc.cl.RequestSharded(ctx, req) {
+			if err := g.check(shard.Err); err != nil {
+				return err
+			}
+			if resp, ok := shard.Resp.(*kmsg.OffsetFetchResponse); ok {
+				if err := g.addCommits(resp); err != nil {
+					return err
+				}
+			}
 		}
 	}
-	answered := func(err error) bool { return err == nil || errors.Is(err, kerr.GroupIDNotFound) }
-	found := make(map[string]client.Offsets)
-	for name, g := range cc.adm.FetchManyOffsets(ctx, committing...) {
-		if answered(g.Err) {
-			found[name] = committedOffsets(g.Fetched)
+	return nil
+}
+
+func (g *topicGroups) addCommits(resp *kmsg.OffsetFetchResponse) error {
+	for _, group := range resp.Groups {
+		if err := g.check(kerr.ErrorForCode(group.ErrorCode)); err != nil {
+			return err
+		}
+		for _, t := range group.Topics {
+			for _, p := range t.Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					return err
+				}
+				g.add(group.Group, t.Topic, p.Offset)
+			}
 		}
 	}
-	if len(sharing) == 0 {
-		return found
-	}
-	described, _ := cc.adm.DescribeShareGroupOffsets(ctx, sharing...) // after an error, it has the groups that were described
-	for name, g := range described {
-		if answered(g.Err) {
-			found[name] = client.Offsets{}
-			g.Offsets.Each(func(o kadm.ShareOffset) { found[name].Set(o.Topic, o.Partition, o.StartOffset) })
+	return nil
+}
+
+func (g *topicGroups) countShareOffsets(ctx context.Context, cc *clusterClient, groups []string) error {
+	for _, name := range groups { // one that is denied would fail a request for several
+		described, err := cc.adm.DescribeShareGroupOffsets(ctx, name)
+		if err := errors.Join(g.check(err), g.check(described.Error())); err != nil {
+			return err
 		}
+		described[name].Offsets.Each(func(o kadm.ShareOffset) { g.add(name, o.Topic, o.StartOffset) })
 	}
-	return found
+	return nil
+}
+
+func (g *topicGroups) add(group, topic string, offset int64) {
+	if counts, wanted := g.offsets[topic]; wanted && offset >= 0 {
+		counts[group]++
+	}
 }
 
 // topicReaders returns, by topic, a note on each group that is consuming it.

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,15 +32,25 @@ func planUserAdd(ctx context.Context, cc *clusterClient, name string, slots []pa
 // mayAlterCluster fails if the broker reports that the caller lacks the Alter permission on the
 // cluster.
 func (cc *clusterClient) mayAlterCluster(ctx context.Context) error {
+	allowed, err := cc.clusterOperations(ctx)
+	if err != nil {
+		return err
+	}
+	return client.ResponseError("the cluster", checkAuthorized(allowed, kmsg.ACLOperationAlter, kerr.ClusterAuthorizationFailed), "")
+}
+
+// mayDescribeCluster reports whether the caller is known to have that permission, with which a list of groups is complete.
+func (cc *clusterClient) mayDescribeCluster(ctx context.Context) bool {
+	allowed, err := cc.clusterOperations(ctx)
+	return err == nil && slices.Contains(allowed, kmsg.ACLOperationDescribe)
+}
+
+func (cc *clusterClient) clusterOperations(ctx context.Context) ([]kadm.ACLOperation, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeClusterAuthorizedOperations = true
 	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return err
-	}
-	err = checkAuthorized(kadm.DecodeACLOperations(resp.ClusterAuthorizedOperations), kmsg.ACLOperationAlter, kerr.ClusterAuthorizationFailed)
-	return client.ResponseError("the cluster", err, "")
+	return kadm.DecodeACLOperations(resp.ClusterAuthorizedOperations), brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage)
 }

@@ -26,9 +26,9 @@ type PlanPart struct {
 	Undo string `json:"undo,omitempty"`
 	// Title is the heading in the text output. It combines Kind, Name and Done.
 	Title string `json:"-"`
-	// ID tells the resource from an earlier one of the same name, or is "".
-	ID string `json:"-"`
-	// Outcome is a sentence about the effect, which stays true once the change has been made, or "".
+	// TopicID tells a topic from an earlier one of the same name. Only a Runner sets it.
+	TopicID [16]byte `json:"-"`
+	// Outcome is a sentence about the effect, to be shown before and after the change, or "". Digest ignores it.
 	Outcome string `json:"-"`
 	// Pinned holds what the command has chosen for this moment, such as the latest offsets, or is "". Only the first part has it.
 	// With it in the Line, the command makes the same choices later, or fails if they are no longer possible.
@@ -93,7 +93,7 @@ func (c Change) Values() (before, after string) {
 func (p Plan) Digest() string {
 	h := sha256.New()
 	for _, part := range p {
-		fmt.Fprintf(h, "%q %q %q %q %d\n", part.Title, part.ID, part.Outcome, part.Notes, len(part.Warnings))
+		fmt.Fprintf(h, "%q %q %q %d\n", part.Title, part.TopicID, part.Notes, len(part.Warnings))
 		for _, loss := range part.Losses {
 			fmt.Fprintf(h, "%q\n", loss.Topic)
 		}
