@@ -63,6 +63,33 @@ func TestAResetCommitsItsPreview(t *testing.T) {
 	b.change(resetPath, url.Values{"group": {"latest"}, "to": {"earliest"}}, nil, "The group skips no record, and reads 10 records again.")
 }
 
+// The group reads the same records as previewed, as far as they still exist.
+func TestAResetIsConfirmedWhileRecordsAreDeleted(t *testing.T) {
+	b := open(t, "num.partitions", "1")
+	for to, want := range map[string]struct{ committed, notice string }{
+		"latest":   {"10", "The group skips 6 records."},
+		"earliest": {"4", "The group skips no record; it starts 4 records later than previewed"},
+	} {
+		b.fill(to, 10)
+		b.kserver("group reset-offsets --to-offset=1 --execute --topic", to, to)
+		plan := b.post(http.StatusOK, resetPath, url.Values{"group": {to}, "to": {to}})
+		b.kserver("topic delete-records --before=4", to)
+		shows(t, b.confirm(http.StatusOK, resetPath, plan, nil), want.notice)
+		if got := b.committed(to); got != to+",0,"+want.committed+"\n" {
+			t.Errorf("committed %q", got)
+		}
+	}
+}
+
+func TestASettingIsForTheTopicThatWasPreviewed(t *testing.T) {
+	b := open(t)
+	b.kserver("topic create t")
+	plan := b.post(http.StatusOK, "/settings/set", url.Values{"kind": {"topic"}, "name": {"t"}, "key": {"retention.ms"}, "value": {"1"}})
+	b.kserver("topic delete t")
+	b.kserver("topic create t")
+	shows(t, b.confirm(http.StatusUnprocessableEntity, "/settings/set", plan, nil), "The cluster has changed since the preview")
+}
+
 // A plan that no longer holds is replaced by that of the present, and changes nothing.
 func TestAnOutdatedResetIsPreviewedAgain(t *testing.T) {
 	b := open(t, "num.partitions", "1")
@@ -71,7 +98,6 @@ func TestAnOutdatedResetIsPreviewedAgain(t *testing.T) {
 		meanwhile string
 		want      string
 	}{
-		"trimmed":  {url.Values{"to": {"earliest"}}, "topic delete-records trimmed --before=2", "<td>3</td><td>2</td>"},
 		"extended": {url.Values{"to": {"latest"}}, "topic alter extended --partitions=2", ">extended/1<"},
 		"consumed": {url.Values{"to": {"shift-by"}, "value": {"1"}}, "group reset-offsets consumed --all-topics --to-offset=7 --execute",
 			"<td>7</td><td>8</td>"},
@@ -115,7 +141,8 @@ func TestThePreviewOfADeletionListsStoppedGroups(t *testing.T) {
 	b.kserver("group reset-offsets unrelated --topic=other --to-earliest --execute")
 	var share kmsg.AlterShareGroupOffsetsRequest
 	share.GroupID = "workers"
-	share.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)}}
+	first := []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: 0}}
+	share.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "t", Partitions: first}}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address))
 	if err != nil {
 		t.Fatal(err)
@@ -126,7 +153,25 @@ func TestThePreviewOfADeletionListsStoppedGroups(t *testing.T) {
 	}
 	plan := b.get(http.StatusOK, "/topic/delete?topic=t")
 	shows(t, plan, ">offsets of group stopped</th><td>2 partitions</td><td>none</td>", ">offsets of group workers</th><td>1 partition</td>")
-	lacks(t, plan, "unrelated")
+	lacks(t, plan, "unrelated", "not listed")
+}
+
+func TestThePreviewOfADeletionAdmitsHiddenGroups(t *testing.T) {
+	const hidden = "Groups that you may not describe are not listed"
+	for _, denied := range []string{"--group=secret", "--group=secret|--cluster"} {
+		b := open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"allow.everyone.if.no.acl.found", "true")
+		b.kserver("topic create t")
+		for _, group := range []string{"mine", "secret"} {
+			b.kserver("group reset-offsets --topic=t --to-earliest --execute", group)
+		}
+		for resource := range strings.SplitSeq(denied, "|") {
+			b.kserver("acl add --user=other describe " + resource)
+		}
+		plan := b.get(http.StatusOK, "/topic/delete?topic=t")
+		shows(t, plan, hidden, "offsets of group mine")
+		lacks(t, plan, "secret")
+	}
 }
 
 func TestSendAgainSendsTheMessageThatWasShown(t *testing.T) {
@@ -190,7 +235,8 @@ func TestASendThatTimesOutMayBeStored(t *testing.T) {
 	shows(t, page, "It is not known whether the message was stored.", "pay once</textarea>")
 	lacks(t, page, "already sent", "Try again")
 	// A reload submits the form again.
-	shows(t, b.confirm(http.StatusOK, path, form, typed), "It is not known whether the message was stored.", "<h1>Messages of t</h1>", "pay once")
+	page = b.confirm(http.StatusOK, path, form, typed)
+	shows(t, page, "It is not known whether the message was stored.", "<h1>Messages of t</h1>", "pay once")
 	if got := b.kserver("consume t -e"); got != "pay once\n" {
 		t.Errorf("the topic has %q", got)
 	}

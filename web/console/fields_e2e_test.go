@@ -13,16 +13,41 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client"
+	"kserver/client/cli"
+	"kserver/client/command"
 )
 
 func openWithACLs(t *testing.T) *browser {
 	return open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users", "User:ANONYMOUS")
 }
 
+// submit posts a form that is written like a query.
+func (b *browser) submit(status int, path, query string) string {
+	b.t.Helper()
+	in, err := url.ParseQuery(query)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return b.post(status, path, in)
+}
+
+func (b *browser) refuses(path, query string) string {
+	b.t.Helper()
+	return b.submit(http.StatusUnprocessableEntity, path, query)
+}
+
 func TestRemoveACLsObeysTheResourceType(t *testing.T) {
 	b := openWithACLs(t)
 	for _, resource := range []string{"--topic=t", "--transactional-id=a", "--transactional-id=b --prefixed", "--cluster"} {
 		b.kserver("acl add --user=ann describe " + resource)
+	}
+	for _, flag := range []string{"--resource-type=", "--resource-type=any", "--topic=", "--host="} {
+		line := command.Line{Command: []string{"acl", "remove"}, Flags: []string{"--user=ann", flag}}
+		if _, err := (cli.Runner{}).Run(t.Context(), command.Target{}, line, ""); client.ExitCode(err) != client.ExitUsage {
+			t.Errorf("%s: %v", line, err)
+		}
 	}
 	b.change("/rule/remove", url.Values{"user": {"ann"}, "kind": {"transactional-id"}}, nil, "2 ACLs could be removed")
 	left := b.kserver("acl list")
@@ -40,22 +65,22 @@ func TestAFieldThatWouldBeIgnoredIsRefused(t *testing.T) {
 		{"/rule/remove", "user=ann&kind=topic&prefixed=yes", "prefixed"},
 		{"/rule/remove", "user=ann&kind=&resource=orders", "resource"},
 	} {
-		in, _ := url.ParseQuery(c.query)
-		shows(t, b.post(http.StatusUnprocessableEntity, c.path, in), `id="`+c.field+`-problem">This field does not apply`)
+		shows(t, b.refuses(c.path, c.query), `id="`+c.field+`-problem">This field does not apply`)
 	}
 }
 
-func TestNumbersAreDecimal(t *testing.T) {
+func TestAmbiguousNumbersAreRefused(t *testing.T) {
 	b := open(t)
-	shows(t, b.post(http.StatusUnprocessableEntity, "/topic/create", url.Values{"topic": {"t"}, "partitions": {"010"}}), "Enter a whole number")
-	shows(t, b.post(http.StatusUnprocessableEntity, resetPath, url.Values{"group": {"g"}, "to": {"offset"}, "value": {"010"}}), "Enter an offset")
+	shows(t, b.refuses("/topic/create", "topic=t&partitions=010"), "Enter a whole number")
+	shows(t, b.refuses(resetPath, "group=g&to=offset&value=010"), "Enter an offset")
+	shows(t, b.refuses(resetPath, "group=g&to=datetime&value=30"), "Add a unit")
 }
 
 func TestATombstoneHasNoValue(t *testing.T) {
 	b := open(t)
 	b.kserver("topic create t")
-	page := b.post(http.StatusUnprocessableEntity, "/messages/send", url.Values{"topic": {"t"}, "key": {"k"}, "value": {"typed"}, "tombstone": {"1"}})
-	shows(t, page, "A tombstone has no value.", "typed</textarea>")
+	shows(t, b.refuses("/messages/send", "topic=t&key=k&value=typed&tombstone=1"), "A tombstone has no value.", "typed</textarea>")
+	shows(t, b.refuses("/messages/send", "topic=t&key=k&value-subject=typo&tombstone=1"), "The subject typo cannot encode the value")
 	if got := b.kserver("consume t -e"); got != "" {
 		t.Errorf("sent %q", got)
 	}
@@ -73,7 +98,7 @@ func TestNamesKeepTheirSpaces(t *testing.T) {
 		t.Errorf("committed %q", got)
 	}
 	lacks(t, b.post(http.StatusOK, resetPath, url.Values{"group": {"sp"}, "topic": {" t "}, "to": {"latest"}}), "white space")
-	shows(t, b.post(http.StatusOK, "/quota/set", url.Values{"client-id": {" c"}, "quota": {"producer_byte_rate"}, "value": {"1"}}), "--client-id= c")
+	shows(t, b.submit(http.StatusOK, "/quota/set", "client-id=+c&quota=producer_byte_rate&value=1"), "--client-id= c")
 	shows(t, b.post(http.StatusOK, "/user/add", url.Values{"user": {"ann "}}), "&#39;ann &#39;")
 }
 
@@ -83,7 +108,7 @@ func TestAFormSaysWhatItCannotHold(t *testing.T) {
 	shows(t, b.get(http.StatusUnprocessableEntity, resetPath+"?group=a%0Ab"), `name="group" value=""`, "which a form would change",
 		"<code>kserver group reset-offsets</code>")
 	shows(t, b.get(http.StatusUnprocessableEntity, "/settings/set?kind=broker&name=1&key=k&value=a%0Ab"), `id="value-problem"`)
-	form := b.post(http.StatusOK, "/rule/remove", url.Values{"step": {"edit"}, "user": {"ann"}, "kind": {"user"}, "operation": {"create_tokens"}})
+	form := b.submit(http.StatusOK, "/rule/remove", "step=edit&user=ann&kind=user&operation=create_tokens")
 	shows(t, form, `<option value="user" selected>`, `value="create_tokens" checked>`)
 }
 
@@ -95,8 +120,9 @@ func TestRefusedMessagesNameTheCause(t *testing.T) {
 	shows(t, b.post(http.StatusUnprocessableEntity, "/messages/send", url.Values{"topic": {"compacted"}, "value": {"v"}}), needsKey)
 	shows(t, b.post(http.StatusUnprocessableEntity, messageAddress("/message", "plain", 0, 0), url.Values{"to": {"compacted"}}), needsKey)
 	for _, partition := range []string{"x", "-1", "-2", "2", "0,1", "0x1", "99999999999"} {
-		page := b.post(http.StatusUnprocessableEntity, "/messages/send", url.Values{"topic": {"compacted"}, "key": {"k"}, "partition": {partition}})
-		shows(t, page, "Enter a partition from 0 to 1")
+		for _, button := range []string{"", "&preview=1"} {
+			shows(t, b.refuses("/messages/send", "topic=compacted&key=k&partition="+partition+button), "Enter a partition from 0 to 1")
+		}
 	}
 }
 

@@ -74,10 +74,10 @@ type option struct{ Value, Name string }
 
 // formPage is the data of form.html.
 type formPage struct {
-	Title, About string
-	Fields       []formField
-	Problem      string   // an error that belongs to no field
-	Warnings     []string // may explain the error
+	Title, About, Path string
+	Fields             []formField
+	Problem            string   // an error that belongs to no field
+	Warnings           []string // may explain the error
 }
 
 // formField is a field with its current value.
@@ -143,7 +143,7 @@ func (f *form) show(v *visit) error {
 
 // renderForm renders the form, with an error if inputErr is not nil.
 func (f *form) renderForm(v *visit, in input, inputErr error) error {
-	page := formPage{Title: v.Title, About: f.about}
+	page := formPage{Title: v.Title, About: f.about, Path: f.path}
 	blamed, message := "", ""
 	status := http.StatusOK
 	if inputErr != nil {

@@ -13,24 +13,24 @@ import (
 
 // planPage is the data of plan.html.
 type planPage struct {
-	Title    string
-	Warnings []string // about the input
-	Parts    []planPart
-	Digest   string // of the plan
-	Pinned   string // of the plan
-	Outdated bool   // the plan has changed since the user confirmed it
-	Command  string
-	Login    string // user name that the command needs
-	Token    bool   // the user has no password, so the command needs a profile
-	NeedsCA  bool   // the command uses TLS, and names no CA
-	Values   []link // the input, resubmitted as hidden fields
-	Problem  string // why the plan cannot be executed now
-	Undoable bool   // a backup can undo the change
-	Type     string // text that the user must type to confirm
-	Mistyped bool
-	Secret   string // the label of a secret to ask for
-	NoSecret bool
-	Danger   bool
+	Title, Path string
+	Warnings    []string // about the input
+	Parts       []planPart
+	Digest      string // of the plan
+	Pinned      string // of the plan
+	Outdated    bool   // the plan has changed since the user confirmed it
+	Command     string
+	Login       string // user name that the command needs
+	Token       bool   // the user has no password, so the command needs a profile
+	NeedsCA     bool   // the command uses TLS, and names no CA
+	Values      []link // the input, resubmitted as hidden fields
+	Problem     string // why the plan cannot be executed now
+	Undoable    bool   // a backup can undo the change
+	Type        string // text that the user must type to confirm
+	Mistyped    bool
+	Secret      string // the label of a secret to ask for
+	NoSecret    bool
+	Danger      bool
 }
 
 type planPart struct {
@@ -66,7 +66,7 @@ func planParts(plan command.Plan) (parts []planPart) {
 
 func (f *form) newPlanPage(v *visit, in input, plan command.Plan) planPage {
 	page := planPage{
-		Title: v.Title, Warnings: f.spaceWarnings(in), Parts: planParts(plan), Digest: plan.Digest(),
+		Title: v.Title, Path: f.path, Warnings: f.spaceWarnings(in), Parts: planParts(plan), Digest: plan.Digest(),
 		Command: v.shellCommand(f.commandLine(in)), Login: v.user, Token: v.hasToken(), Secret: f.secret,
 		NeedsCA: slices.Equal(v.handler.cluster.TLSFlags, []string{"--tls"}),
 	}

@@ -401,6 +401,9 @@ func resetHasTarget(in input) (field, problem string) {
 		if _, err := client.ParseTime(strings.TrimPrefix(in.get("value"), "@"), time.Now()); err != nil {
 			return "value", sentence(err.Error())
 		}
+		if isNumber(value, 20) { // as milliseconds since 1970, it would mean the earliest offset
+			return "value", "Add a unit, as in 30m, or enter a whole date."
+		}
 	}
 	return "", ""
 }

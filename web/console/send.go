@@ -122,6 +122,11 @@ func (d draft) record() (r draftRecord, err error) {
 		}
 		r.Headers = append(r.Headers, draftHeader{name, []byte(value)})
 	}
+	for _, e := range []encoding{d.KeyEncoding, d.ValueEncoding} {
+		if e.Subject != "" && e.err != nil { // also for a null, which no schema encodes
+			return r, e.err
+		}
+	}
 	if d.Key != "" {
 		r.Key, err = d.KeyEncoding.encode(d.Key, r.Headers)
 	}
@@ -186,6 +191,8 @@ func (d draft) sendError(v *visit, err error) error {
 		return problem(http.StatusRequestEntityTooLarge, "The message exceeds max.message.bytes of the topic %s.", d.Topic)
 	case errors.Is(err, kerr.InvalidRecord), errors.Is(err, kerr.PolicyViolation):
 		return problem(http.StatusUnprocessableEntity, "%s", sentence(errorMessage(err)))
+	case unanswered(err):
+		return &failure{status: http.StatusGatewayTimeout, message: "Nothing was sent. " + sentence(errorMessage(err)), cause: err}
 	}
 	return err
 }
@@ -200,11 +207,14 @@ func sendMessage(v *visit) error {
 	}
 	d.chooseSchemas(v)
 	r, err := d.record()
-	if err == nil && v.form.Has("preview") {
-		d.Preview = &draftPreview{d.KeyEncoding.preview(r.Key), d.ValueEncoding.preview(r.Value)}
-		return v.handler.render(v, http.StatusOK, "send", d)
-	}
-	if err == nil {
+	switch {
+	case err != nil:
+	case v.form.Has("preview"):
+		if err = d.checkDestination(v); err == nil {
+			d.Preview = &draftPreview{d.KeyEncoding.preview(r.Key), d.ValueEncoding.preview(r.Value)}
+			return v.handler.render(v, http.StatusOK, "send", d)
+		}
+	default:
 		var output string
 		if output, err = d.produce(v, r); err == nil {
 			return d.sent(v, output)

@@ -67,6 +67,14 @@ test("Back from a preview keeps every field", async () => {
 	await pressAndReturn(acl, "Preview changes");
 });
 
+test("Back keeps a form that a link has skipped", async () => {
+	await site.kserver("acl", "add", "--user", "ann", "--topic", "orders", "read");
+	const page = await site.visit("/rule/remove?user=ann");
+	await press(page, "Back to the form");
+	await page.getByLabel("Resource type").selectOption("transactional-id");
+	await pressAndReturn(page, "Preview changes");
+});
+
 test("Back keeps a correction, and no password", async () => {
 	const page = await site.visit("/topic/create");
 	await page.getByLabel("Name").fill("no spaces");
