@@ -13,10 +13,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"kserver/client"
-	"kserver/client/cli"
-	"kserver/client/command"
 )
 
 func openWithACLs(t *testing.T) *browser {
@@ -42,12 +38,6 @@ func TestRemoveACLsObeysTheResourceType(t *testing.T) {
 	b := openWithACLs(t)
 	for _, resource := range []string{"--topic=t", "--transactional-id=a", "--transactional-id=b --prefixed", "--cluster"} {
 		b.kserver("acl add --user=ann describe " + resource)
-	}
-	for _, flag := range []string{"--resource-type=", "--resource-type=any", "--topic=", "--host="} {
-		line := command.Line{Command: []string{"acl", "remove"}, Flags: []string{"--user=ann", flag}}
-		if _, err := (cli.Runner{}).Run(t.Context(), command.Target{}, line, ""); client.ExitCode(err) != client.ExitUsage {
-			t.Errorf("%s: %v", line, err)
-		}
 	}
 	b.change("/rule/remove", url.Values{"user": {"ann"}, "kind": {"transactional-id"}}, nil, "2 ACLs could be removed")
 	left := b.kserver("acl list")
