@@ -34,7 +34,7 @@ func (e *evaluation) beforeDecommission(n *node) (steps []string) {
 		steps = append(steps, "elect leaders for its offline partitions or delete their topics")
 	}
 	add := "add a broker"
-	if n.holdsRack {
+	if n.holdsRack && n.Rack != "" {
 		add += " in rack " + n.Rack
 	}
 	if slices.ContainsFunc(e.sorted, (*node).isSpare) {
@@ -76,7 +76,7 @@ func (e *evaluation) losesRack(p *Partition, n *node) bool {
 		return slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != n.ID && e.nodes[id].Rack == rack })
 	}
 	addsRack := func(taker *node) bool { return !stays(taker.Rack) }
-	return n.Rack != "" && !stays(n.Rack) && !slices.ContainsFunc(e.takers, addsRack)
+	return !stays(n.Rack) && !slices.ContainsFunc(e.takers, addsRack)
 }
 
 // moreReplicas says how to replicate the partitions that have a single replica. It returns "" if the cluster has, or will

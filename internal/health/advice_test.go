@@ -33,6 +33,7 @@ func TestAdvice(t *testing.T) {
 		{"the spare is in maintenance", cluster(4, wide), state(4, operations.InMaintenance),
 			ifDown(3, "add a broker or put one back in service to take its replicas, and then ")},
 		{"the spare is in a fourth rack", cluster(4, wide), racks("abcd"), ifDown(3)},
+		{"it has no rack", cluster(4, wide), func(c *Cluster) { racks("abca")(c); c.Brokers[2].Rack = "" }, ifDown(3, addBroker)},
 		{"three racks, two replicas", cluster(3, partition("13", "1", 1)), racks("abc"), ifDown(3)},
 		{"the spare is in the same rack", cluster(4, wide), racks("abcc"), ifDown(3)},
 		{"it is in another rack", cluster(4, wide), racks("abca"), ifDown(3, "add a broker in rack c to take its replicas, and then ")},
