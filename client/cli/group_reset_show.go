@@ -75,6 +75,7 @@ func resetPart(group string, rows []resetRow) command.PlanPart {
 			c.Note = clippedNote
 		}
 		part.Changes = append(part.Changes, c)
+		part.AddTopic(r.Topic)
 		offsets.Set(r.Topic, r.Partition, r.New)
 	}
 	pinned, _ := json.Marshal(offsets) // plain values always encode

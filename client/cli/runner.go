@@ -40,19 +40,24 @@ func (Runner) Plan(ctx context.Context, t command.Target, l command.Line) (comma
 			r.plan[0].Warnings = append(r.plan[0].Warnings, strings.TrimSpace(warning))
 		}
 	}
-	identifyTopics(ctx, t, r.plan)
+	for _, part := range r.plan {
+		identifyTopics(ctx, t, part.TopicIDs)
+	}
 	return r.plan, err
 }
 
-// identifyTopics sets the ids in the parts about topics. If it fails, the plan equals no plan that has them.
-func identifyTopics(ctx context.Context, t command.Target, plan command.Plan) {
-	for i, part := range plan {
-		if part.Kind != "topic" {
-			continue
-		}
-		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &part.Name}}}
-		if resp, err := req.RequestWith(ctx, t.Client); err == nil && len(resp.Topics) == 1 {
-			plan[i].TopicID = resp.Topics[0].TopicID
+// identifyTopics fills in the ids of a part's topics. If it fails, the plan equals no plan that has them.
+func identifyTopics(ctx context.Context, t command.Target, ids map[string][16]byte) {
+	if len(ids) == 0 {
+		return
+	}
+	var req kmsg.MetadataRequest
+	for name := range ids {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	if resp, err := req.RequestWith(ctx, t.Client); err == nil {
+		for _, topic := range resp.Topics {
+			ids[deref(topic.Topic)] = topic.TopicID
 		}
 	}
 }

@@ -26,8 +26,8 @@ type PlanPart struct {
 	Undo string `json:"undo,omitempty"`
 	// Title is the heading in the text output. It combines Kind, Name and Done.
 	Title string `json:"-"`
-	// TopicID tells a topic from an earlier one of the same name. Only a Runner sets it.
-	TopicID [16]byte `json:"-"`
+	// TopicIDs has the topics that the part is about, by name. A Runner fills in their ids, which tell each from an earlier topic.
+	TopicIDs map[string][16]byte `json:"-"`
 	// Outcome is a sentence about the effect, to be shown before and after the change, or "". Digest ignores it.
 	Outcome string `json:"-"`
 	// Pinned holds what the command has chosen for this moment, such as the latest offsets, or is "". Only the first part has it.
@@ -48,7 +48,19 @@ type Change struct {
 
 // NewPart returns a part without changes.
 func NewPart(kind, name, done string) PlanPart {
-	return PlanPart{Kind: kind, Name: name, Done: done, Changes: []Change{}, Notes: []string{}, Title: kind + " " + name + " " + done}
+	p := PlanPart{Kind: kind, Name: name, Done: done, Changes: []Change{}, Notes: []string{}, Title: kind + " " + name + " " + done}
+	if kind == "topic" {
+		p.AddTopic(name)
+	}
+	return p
+}
+
+// AddTopic records that the part is about a topic.
+func (p *PlanPart) AddTopic(name string) {
+	if p.TopicIDs == nil {
+		p.TopicIDs = make(map[string][16]byte)
+	}
+	p.TopicIDs[name] = [16]byte{}
 }
 
 // Change records a changed value.
@@ -93,7 +105,7 @@ func (c Change) Values() (before, after string) {
 func (p Plan) Digest() string {
 	h := sha256.New()
 	for _, part := range p {
-		fmt.Fprintf(h, "%q %q %q %d\n", part.Title, part.TopicID, part.Notes, len(part.Warnings))
+		fmt.Fprintf(h, "%q %x %q %d\n", part.Title, part.TopicIDs, part.Notes, len(part.Warnings))
 		for _, loss := range part.Losses {
 			fmt.Fprintf(h, "%q\n", loss.Topic)
 		}

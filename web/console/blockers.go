@@ -88,19 +88,14 @@ func (v *visit) blockers(rows []offsetRow) (found []blocker) {
 }
 
 // lagging returns the groups that are not known to have read all of a topic.
-func (c consumption) lagging(topic string) (groups []string) {
-	for _, g := range c.byTopic[topic] {
-		if g.Lag.Records != 0 {
-			groups = append(groups, g.Name)
-		}
-	}
-	return groups
+func (c consumption) lagging(topic string) []groupRow {
+	return slices.DeleteFunc(slices.Clone(c.byTopic[topic]), func(g groupRow) bool { return g.Lag.Records == 0 })
 }
 
-// positions has the committed offsets of some groups, and the last stable offsets of their topics.
+// positions has the committed offsets of some groups, and the last stable and end offsets of their topics.
 type positions struct {
-	committed kadm.FetchOffsetsResponses
-	stable    kadm.ListedOffsets
+	committed   kadm.FetchOffsetsResponses
+	stable, end kadm.ListedOffsets
 }
 
 func (c *connection) fetchPositions(ctx context.Context, all []blocker, consumed consumption) (p positions, err error) {
@@ -111,7 +106,9 @@ func (c *connection) fetchPositions(ctx context.Context, all []blocker, consumed
 		}
 	}
 	for topic := range topics {
-		groups = append(groups, consumed.lagging(topic)...)
+		for _, g := range consumed.lagging(topic) {
+			groups = append(groups, g.Name)
+		}
 	}
 	if len(groups) == 0 {
 		return p, nil
@@ -119,22 +116,35 @@ func (c *connection) fetchPositions(ctx context.Context, all []blocker, consumed
 	admin := kadm.NewClient(c.bulk)
 	slices.Sort(groups)
 	p.committed = admin.FetchManyOffsets(ctx, slices.Compact(groups)...)
-	p.stable, err = admin.ListCommittedOffsets(ctx, topics.Topics()...)
+	if p.stable, err = admin.ListCommittedOffsets(ctx, topics.Topics()...); err != nil {
+		return p, err
+	}
+	p.end, err = admin.ListEndOffsets(ctx, topics.Topics()...)
 	return p, err
 }
 
-// passed reports whether a group is known to have read beyond an open transaction, as only read_uncommitted does.
-func (p positions) passed(group string, in lag.TopicPartition) bool {
-	commit, _ := p.committed[group].Fetched.Lookup(in.Topic, in.Partition)
-	stable, listed := p.stable.Lookup(in.Topic, in.Partition)
-	return listed && stable.Err == nil && commit.At > stable.Offset
+// passes reports whether a group is known to read beyond an open transaction, as only read_uncommitted does. Its offset alone does
+// not prove that: a reset can put a blocked group there.
+func (p positions) passes(g groupRow, in lag.TopicPartition) bool {
+	commit, _ := p.committed[g.Name].Fetched.Lookup(in.Topic, in.Partition)
+	stable, hasStable := p.stable.Lookup(in.Topic, in.Partition)
+	end, hasEnd := p.end.Lookup(in.Topic, in.Partition)
+	if !hasStable || !hasEnd || stable.Err != nil || end.Err != nil {
+		return false
+	}
+	keepsUp := commit.At >= end.Offset || (g.Lag.Behind >= 0 && g.Lag.Behind < stuckAfter)
+	return commit.At > stable.Offset && keepsUp
 }
 
 // waiting returns the sorted names of the groups that a blocker holds back if they use read_committed. The brokers do not report a
 // group's isolation level.
 func (b blocker) waiting(consumed consumption, at positions) (groups []string) {
 	for _, p := range b.Partitions {
-		groups = append(groups, slices.DeleteFunc(consumed.lagging(p.Topic), func(group string) bool { return at.passed(group, p) })...)
+		for _, g := range consumed.lagging(p.Topic) {
+			if !at.passes(g, p) {
+				groups = append(groups, g.Name)
+			}
+		}
 	}
 	slices.Sort(groups)
 	return slices.Compact(groups)

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"kserver/internal/lag"
 	"kserver/protocol/operations"
 	"kserver/web"
@@ -39,6 +41,26 @@ func TestBlockerIssues(t *testing.T) {
 	}
 	if got := blockerIssues(in("waited", time.Minute), consumed, positions{}); !slices.Equal(got, []issue{want}) {
 		t.Error(got)
+	}
+}
+
+// The last stable offset is 10, and the end is 20.
+func TestWhichGroupPassesATransaction(t *testing.T) {
+	for _, c := range []struct {
+		committed int64
+		behind    time.Duration
+		want      bool
+	}{
+		{10, time.Second, false}, {15, time.Second, true}, {15, time.Minute, false}, {15, lag.Unknown, false}, {20, time.Minute, true},
+	} {
+		commits := kadm.OffsetResponses{"t": {0: {Offset: kadm.Offset{At: c.committed}}}}
+		at := positions{
+			committed: kadm.FetchOffsetsResponses{"g": {Fetched: commits}},
+			stable:    kadm.ListedOffsets{"t": {0: {Offset: 10}}}, end: kadm.ListedOffsets{"t": {0: {Offset: 20}}},
+		}
+		if got := at.passes(groupRow{groupLine{Name: "g"}, groupLag{Behind: c.behind}}, lag.TopicPartition{Topic: "t"}); got != c.want {
+			t.Errorf("%+v: %t", c, got)
+		}
 	}
 }
 

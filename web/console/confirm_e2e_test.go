@@ -81,13 +81,18 @@ func TestAResetIsConfirmedWhileRecordsAreDeleted(t *testing.T) {
 	}
 }
 
-func TestASettingIsForTheTopicThatWasPreviewed(t *testing.T) {
+func TestAChangeIsForTheTopicThatWasPreviewed(t *testing.T) {
 	b := open(t)
 	b.kserver("topic create t")
-	plan := b.post(http.StatusOK, "/settings/set", url.Values{"kind": {"topic"}, "name": {"t"}, "key": {"retention.ms"}, "value": {"1"}})
+	plans := map[string]string{
+		"/settings/set": b.submit(http.StatusOK, "/settings/set", "kind=topic&name=t&key=retention.ms&value=1"),
+		resetPath:       b.submit(http.StatusOK, resetPath, "group=g&topic=t&to=earliest"),
+	}
 	b.kserver("topic delete t")
 	b.kserver("topic create t")
-	shows(t, b.confirm(http.StatusUnprocessableEntity, "/settings/set", plan, nil), "The cluster has changed since the preview")
+	for path, plan := range plans {
+		shows(t, b.uncached().confirm(http.StatusUnprocessableEntity, path, plan, nil), "The cluster has changed since the preview")
+	}
 }
 
 // A plan that no longer holds is replaced by that of the present, and changes nothing.

@@ -118,13 +118,13 @@ func TestAnOpenTransactionIsShownWhereItBlocks(t *testing.T) {
 	b.kserver("group reset-offsets blocked --topic=t --to-earliest --execute")
 	b.kserver("group reset-offsets free --topic=other --to-earliest --execute")
 	b.transact("pay")
-	b.kserver("group reset-offsets beyond --topic=t --to-latest --execute")
+	b.kserver("group reset-offsets jumped --topic=t --to-latest --execute")
 	b.produce(&kgo.Record{Topic: "t"})
 	const partition = `<a href="/topic?name=t">t</a>/0`
 	shows(t, b.get(http.StatusOK, "/transactions"), "Open for", "</td><td>"+partition)
 	b.await("/group?name=blocked", `<a href="/transactions?q=pay">pay</a> has been open for`, " in "+partition)
 	lacks(t, b.get(http.StatusOK, "/group?name=free"), "has been open")
-	overview := b.await("/", `Transaction &#34;pay&#34; has been open for`, `blocks the group &#34;blocked&#34; until`,
+	overview := b.await("/", `Transaction &#34;pay&#34; has been open for`, `blocks the group &#34;blocked&#34; and 1 other until`,
 		`href="/transactions?q=pay"`)
 	lacks(t, overview, "No problems found", "&#34;free&#34;")
 }

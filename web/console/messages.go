@@ -218,7 +218,9 @@ func showMessages(v *visit) (any, error) {
 		s.Problem = wrong.Error() // show the form again, so that the user can correct it
 		return s, nil
 	}
-	v.partial = len(s.Leaderless) > 0
+	if len(s.Leaderless) > 0 {
+		v.probe = messageSearch{Topic: s.Topic, Partition: s.Partition}.with()
+	}
 	for _, r := range s.Records {
 		key, value := r.Show(s.Topic, q.Schemas)
 		s.Rows = append(s.Rows, messageRow{Record: r, Topic: s.Topic, Key: newShownText(key), Value: newShownText(value)})

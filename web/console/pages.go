@@ -197,9 +197,10 @@ type visit struct {
 	// Tabs links to related pages. The view may set it.
 	Tabs []link
 
-	section    string
-	live       bool
-	partial    bool        // the view could not read everything
+	section string
+	live    bool
+	// probe is set if the view could not read everything. It is a cheap page that lacks something for as long.
+	probe      string
 	download   bool        // the response is a file, unless it is an error
 	submission *submission // nil for GET
 }
@@ -282,8 +283,8 @@ type layout struct {
 	Notice   string
 	Node     string // the node that serves the console, or "" if the visitor may not know it
 	Live     bool
-	Failed   bool // the page shows an error that may pass, and static/live.js loads it again then
-	Partial  bool // like Failed, but the rest of the page is usable, and must stay as it is until then
+	Failed   bool   // the page shows an error that may pass, and static/live.js loads it again then
+	Probe    string // see visit
 	Outage   string
 	Data     any
 }
@@ -293,7 +294,7 @@ func (h *handler) render(v *visit, status int, name string, data any) error {
 	var out bytes.Buffer
 	l := layout{
 		Title: v.Title, Sections: h.offered(sections), Section: v.section, Tabs: h.offered(v.Tabs), Here: v.URL.RequestURI(), User: v.user,
-		Notice: h.notices.take(v.URL.Query().Get("notice")), Live: v.live, Partial: v.partial, Data: data,
+		Notice: h.notices.take(v.URL.Query().Get("notice")), Live: v.live, Probe: v.probe, Data: data,
 	}
 	if v.Method == http.MethodGet && v.cluster != nil && v.form.Has(unsentParameter) {
 		l.Notice = unsentNotice

@@ -65,7 +65,7 @@ func explain(err error) *failure {
 		case cause != nil:
 			err = cause
 		case f.Code == client.ExitFailed || f.Code == client.ExitUnreachable:
-			return &failure{status: http.StatusServiceUnavailable, message: sentence(forPage(f)), cause: err}
+			return &failure{status: http.StatusServiceUnavailable, message: forPage(f), cause: err}
 		}
 	}
 	err = client.Cause(err)

@@ -89,6 +89,13 @@ test("Back keeps a correction, and no password", async () => {
 	assert.equal(await user.evaluate(() => history.state), null);
 });
 
+test("Back does not say that a submitted form was not", async () => {
+	const page = await site.visit("/messages/send?topic=orders&unsent=1");
+	await page.getByText("Your form was not submitted").waitFor();
+	await pressAndReturn(page, "Send");
+	assert.equal(await page.getByText("Your form was not submitted").count(), 0);
+});
+
 test("Send again keeps its target", async () => {
 	await site.kserver("produce", "orders-dlq", "--partition", "0", "--value", "failed");
 	const page = await site.visit("/message?topic=orders-dlq&partition=0&offset=0");

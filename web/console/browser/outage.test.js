@@ -53,13 +53,16 @@ test("error pages recover when the broker is back", async () => {
 		const [messages, settings] = await Promise.all(["/messages?topic=far", "/broker/settings?id=2"].map(site.visit));
 		for (const page of [messages, settings]) assert.equal(await page.locator("h1").innerText(), "Error");
 		assert.doesNotMatch(await messages.getByRole("alert").innerText(), /--/);
-		const [half, used] = await Promise.all([0, 1].map(() => site.visit("/messages?topic=half")));
+		const [half, used] = await Promise.all([0, 1].map(() => site.visit("/messages?topic=half&text=away")));
 		for (const page of [half, used]) await page.getByText("without a leader could not be read").waitFor();
+		const probe = await half.waitForRequest((request) => "kserver-live" in request.headers());
+		assert.doesNotMatch(probe.url(), /text=/, "the search is repeated");
 		await used.getByLabel("Text").fill("half a wo");
 		stop = await startSecond();
 		await half.getByText("was away").waitFor();
 		await used.getByText("The outage is over").waitFor();
 		assert.equal(await used.getByLabel("Text").inputValue(), "half a wo");
+		assert.equal(await used.getByRole("button", { name: "Stop auto-refresh" }).count(), 0);
 		await messages.getByText("still here").waitFor();
 		await messages.getByRole("button", { name: "Show new messages" }).waitFor(); // its scripts run
 		await settings.getByRole("heading", { name: "Broker 2" }).waitFor();
@@ -90,7 +93,7 @@ test("a page does not recover at the cost of typed text", async () => {
 	await page.goto(site.url + "/topic/create");
 	await page.getByRole("textbox").first().fill("half a na");
 	await page.clock.resume();
-	for (let i = 0; i < 2; i++) await page.waitForRequest((request) => "kserver-live" in request.headers()); // the first has been handled
+	await page.getByRole("button", { name: "Stop auto-refresh" }).waitFor({ state: "detached" }); // the error has passed
 	assert.equal(await page.getByRole("textbox").first().inputValue(), "half a na");
 	await page.close();
 });

@@ -7,7 +7,9 @@ const form = document.querySelector("form[data-kept]");
 
 /** This also turns the entry of a submitted form into an ordinary page, which Back can show without submitting anything. */
 function save() {
-	history.replaceState([...new FormData(form)], "");
+	const address = new URL(location.href);
+	address.searchParams.delete("unsent"); // its notice would be wrong after the next submission; see after_login.go
+	history.replaceState([...new FormData(form)], "", address);
 }
 
 /**

@@ -49,23 +49,24 @@ function refresh(page) {
 	if (document.activeElement !== focused) focused.focus({ preventScroll: true }); // it was moved
 }
 
-const partial = content.dataset.failed === "partly";
+/** A page that lacks only a part names a cheaper one to ask for. */
+const probe = content.dataset.failed;
 let inUse = false;
-for (const event of partial ? ["input", "click"] : ["input"]) content.addEventListener(event, () => (inUse = true));
+for (const event of probe ? ["input", "click"] : ["input"]) content.addEventListener(event, () => (inUse = true));
 
 /**
  * Loads a page again once its error has passed, so that it gets its title, tabs and scripts. One that is in use only says so.
  * @param {Document} page
+ * @returns {boolean} whether the error has passed
  */
 function recover(page) {
-	const passed = !page.querySelector("[data-failed]");
-	if (inUse && passed) {
-		for (const problem of content.querySelectorAll("[data-passes]")) problem.textContent = "The outage is over. Reload the page to see everything.";
-	} else if (passed) {
-		location.reload();
-	} else if (!inUse && !partial) {
-		refresh(page);
+	if (page.querySelector("[data-failed]")) {
+		if (!inUse && !probe) refresh(page);
+		return false;
 	}
+	if (!inUse) location.reload();
+	for (const problem of content.querySelectorAll("[data-passes]")) problem.textContent = "The outage is over. Reload the page to see everything.";
+	return true;
 }
 
 const failed = content.hasAttribute("data-failed");
@@ -75,6 +76,6 @@ if (failed || content.hasAttribute("data-live")) {
 	content.after(button);
 	poll({
 		button, labels: { start: "Start auto-refresh", stop: "Stop auto-refresh" }, interval: 5000, running: true,
-		showsErrors: failed, address: () => location.href, show: failed ? recover : refresh,
+		showsErrors: failed, address: () => probe || location.href, show: failed ? recover : refresh,
 	});
 }

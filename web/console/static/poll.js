@@ -40,7 +40,7 @@ async function load(address, showsErrors) {
  * @param {boolean} options.running at first
  * @param {boolean} [options.showsErrors] passes the console's error pages to show, instead of reporting them in the banner
  * @param {() => string} options.address
- * @param {(page: Document) => void} options.show
+ * @param {(page: Document) => boolean | void} options.show returns true to end the polling for good
  */
 export function poll({ button, labels, interval, running, showsErrors = false, address, show }) {
 	const banner = document.createElement("p"), reason = document.createElement("strong"), age = document.createElement("span");
@@ -58,6 +58,11 @@ export function poll({ button, labels, interval, running, showsErrors = false, a
 		age.textContent = `This page is ${seconds < 120 ? `${seconds} s` : `${Math.floor(seconds / 60)} min`} old.`;
 		if (!banner.isConnected) document.querySelector("main").prepend(banner);
 	};
+	const end = () => {
+		clearInterval(timer);
+		banner.remove();
+		button.remove();
+	};
 	const tick = async () => {
 		report();
 		if (!running || waiting || document.hidden || Date.now() - askedAt < interval) return;
@@ -68,7 +73,7 @@ export function poll({ button, labels, interval, running, showsErrors = false, a
 		if (!running) return;
 		failure = typeof page === "string" ? page : "";
 		if (typeof page !== "string") {
-			show(page);
+			if (show(page)) return end();
 			loadedAt = askedAt;
 		}
 		report();
