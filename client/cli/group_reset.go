@@ -436,6 +436,7 @@ func commitReset(ctx context.Context, s *session, group string, rows []resetRow)
 			old.Set(r.Topic, r.Partition, *r.Committed)
 		}
 	}
+	s.out.note("after the reset, the group %s", resetEffect(rows)) // the way back comes last, because users save its lines
 	answers, err := s.cluster.adm.CommitOffsets(ctx, group, commit)
 	noteUndo(s.out, group, old)
 	if err != nil {

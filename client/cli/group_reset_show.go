@@ -14,7 +14,6 @@ import (
 const clippedNote = "limited to the partition's offset range"
 
 func showReset(out *output, rows []resetRow) error {
-	defer out.note("the group %s", resetEffect(rows))
 	return out.show(rows, func(w io.Writer) error {
 		cells := make([][]string, len(rows))
 		for i, r := range rows {
@@ -56,6 +55,7 @@ func showResetPlan(s *session, group string, rows []resetRow, refusal error) err
 	if err := showReset(s.out, rows); err != nil {
 		return err
 	}
+	s.out.note("after the reset, the group %s", resetEffect(rows))
 	s.out.note("this is only the plan, nothing has changed; add --execute to make the change")
 	if refusal != nil {
 		s.out.note("the change would be refused now: %v", refusal)

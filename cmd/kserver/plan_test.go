@@ -65,6 +65,9 @@ func TestPlansOfGroups(t *testing.T) {
 	if _, stderr := u.run(exitOK, "group", "reset-offsets", "g", "--topic", "t", "--to-earliest"); !strings.Contains(stderr, "the change would be refused now: group g is Stable with 1 member") {
 		t.Error(stderr)
 	}
+	if _, stderr := u.run(exitOK, words("group reset-offsets new --topic t --to-latest")...); !strings.Contains(stderr, "skips 3 records") {
+		t.Error(stderr)
+	}
 	text, _ := u.run(exitOK, "topic", "delete", "t", "--dry-run")
 	if !strings.HasPrefix(text, "topic t could be deleted\n  partitions          1 -> none\n  records             3 -> none\n") ||
 		!strings.Contains(text, "  offsets of group g  1 partition -> none\n  Group g is consuming the topic with 1 member.\n") {
