@@ -13,8 +13,6 @@ import (
 	"kserver/security/certificates/certificatestest"
 )
 
-var hiddenField = regexp.MustCompile(`<input type="hidden" name="([^"]*)" value="([^"]*)">`)
-
 // A person logs in, confirms a form and logs out, with the headers and cookies of a browser.
 func TestConsoleOverHTTPS(t *testing.T) {
 	t.Parallel()
@@ -45,6 +43,7 @@ func TestConsoleOverHTTPS(t *testing.T) {
 	}
 	plan, _ := submit(http.StatusOK, s.console, "/topic/create", "topic=orders")
 	confirmation := url.Values{"step": {"do"}}
+	hiddenField := regexp.MustCompile(`<input type="hidden" name="([^"]*)" value="([^"]*)">`)
 	for _, field := range hiddenField.FindAllStringSubmatch(plan, -1) {
 		confirmation.Add(field[1], html.UnescapeString(field[2]))
 	}

@@ -8,7 +8,9 @@ import { open } from "./frame.js";
 let site;
 
 before(async () => {
-	site = await open({ "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", override: "super.users=User:ANONYMOUS" });
+	site = await open({
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", override: "super.users=User:ANONYMOUS",
+	});
 	for (const topic of ["orders", "orders-dlq"]) await site.kserver("topic", "create", topic, "--partitions", "3");
 });
 after(() => site.close());
@@ -47,7 +49,8 @@ for (const [name, first] of [["a new form", ""], ["a form with a preview", "Prev
 	test(`Back after Send keeps every field of ${name}`, async () => {
 		const page = await site.visit("/messages/send?topic=orders");
 		if (first) await press(page, first);
-		for (const [id, text] of Object.entries({ key: name, value: "two\nlines", headers: "a=b", partition: "2" })) await page.fill("#" + id, text);
+		const fields = { key: name, value: "two\nlines", headers: "a=b", partition: "2" };
+		for (const [id, text] of Object.entries(fields)) await page.fill("#" + id, text);
 		await pressAndReturn(page, "Send");
 		await press(page, "Send");
 		assert.match(await site.kserver("consume", "orders", "-p", "2", "-e", "--format", "%k;"), new RegExp(`${name};${name};$`));

@@ -65,7 +65,9 @@ function recover(page) {
 		return false;
 	}
 	if (!inUse) location.reload();
-	for (const problem of content.querySelectorAll("[data-passes]")) problem.textContent = "The outage is over. Reload the page to see everything.";
+	for (const problem of content.querySelectorAll("[data-passes]")) {
+		problem.textContent = "The outage is over. Reload the page to see everything.";
+	}
 	return true;
 }
 
