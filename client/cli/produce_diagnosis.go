@@ -88,7 +88,7 @@ func (cc *clusterClient) notAccepted(topic string, partition int32) error {
 	return client.Failf(client.ExitFailed, "topic %s has accepted no record for %s: %s", topic, cc.conn.Timeout, strings.Join(causes, ", "))
 }
 
-// notValid adds to the error INVALID_RECORD what the topic demands of a record.
+// notValid words the error INVALID_RECORD as what the topic demands of a record, if it demands anything.
 func (cc *clusterClient) notValid(topic string, err error) error {
 	config := configValues(topicConfig(cc.signals, cc, topic))
 	var needs []string

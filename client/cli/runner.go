@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client/command"
 )
@@ -51,14 +51,9 @@ func identifyTopics(ctx context.Context, t command.Target, ids map[string][16]by
 	if len(ids) == 0 {
 		return
 	}
-	var req kmsg.MetadataRequest
-	for name := range ids {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	if resp, err := req.RequestWith(ctx, t.Client); err == nil {
-		for _, topic := range resp.Topics {
-			ids[deref(topic.Topic)] = topic.TopicID
-		}
+	topics, _ := (&clusterClient{cl: t.Client}).topicAccess(ctx, slices.Collect(maps.Keys(ids)))
+	for _, topic := range topics {
+		ids[deref(topic.Topic)] = topic.TopicID
 	}
 }
 

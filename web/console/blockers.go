@@ -116,7 +116,8 @@ func (c *connection) fetchPositions(ctx context.Context, all []blocker, consumed
 	admin := kadm.NewClient(c.bulk)
 	slices.Sort(groups)
 	p.committed = admin.FetchManyOffsets(ctx, slices.Compact(groups)...)
-	if p.stable, err = admin.ListCommittedOffsets(ctx, topics.Topics()...); err != nil {
+	p.stable, err = admin.ListCommittedOffsets(ctx, topics.Topics()...)
+	if err != nil {
 		return p, err
 	}
 	p.end, err = admin.ListEndOffsets(ctx, topics.Topics()...)
